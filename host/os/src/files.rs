@@ -160,6 +160,22 @@ pub fn sync_dir(dir: &Path) -> io::Result<()> {
     Names::of(dir)?.sync()
 }
 
+/// Makes a file's contents durable. Windows needs write access for that.
+///
+/// # Errors
+/// The file cannot be opened or synced.
+pub fn sync_file(path: &Path) -> io::Result<()> {
+    File::options().read(true).write(cfg!(windows)).open(path)?.sync_all()
+}
+
+/// Shortens a file that is open for appending. Windows needs another handle for that.
+///
+/// # Errors
+/// The file cannot be opened or shortened.
+pub fn truncate(file: &File, path: &Path, len: u64) -> io::Result<()> {
+    if cfg!(windows) { File::options().write(true).open(path)?.set_len(len) } else { file.set_len(len) }
+}
+
 /// Sets so many bytes aside for a file, from an offset on, without changing its length, where the file system can: a full
 /// disk shows here and not in the middle.
 ///

@@ -268,7 +268,7 @@ pub(crate) fn walk(dir: &Path) -> Result<Vec<PathBuf>, SnapshotError> {
 pub(crate) fn sync_all(dir: &Path) -> Result<(), SnapshotError> {
     let files = walk(dir)?;
     parallel(SYNCS, files.len(), |index, _| match files.get(index) {
-        Some(path) => File::open(path).and_then(|file| file.sync_all()).map_err(failed("syncing", path)),
+        Some(path) => os::sync_file(path).map_err(failed("syncing", path)),
         None => Ok(()),
     })?;
     sync_dirs(dir)

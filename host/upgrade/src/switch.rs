@@ -8,14 +8,10 @@
 //! After an interruption before step 2, the old program may write again, so the next migration starts over. After a
 //! later one it continues at step 3.
 
-use std::{
-    fs::{self, File},
-    io,
-    path::Path,
-};
+use std::{fs, io, path::Path};
 
 use numax_crdt::NodeId;
-use numax_os::files::{read_regular, sync_dir};
+use numax_os::files::{read_regular, sync_dir, sync_file};
 use numax_replica::at_rest::{LOG, ROWS};
 use numax_rest::scratch::Scratch;
 use serde_json::{Value, json};
@@ -114,7 +110,7 @@ fn rename(from: &Path, to: &Path) -> Result<()> {
 
 fn sync_tree(path: &Path) -> io::Result<()> {
     if !path.is_dir() {
-        return File::open(path)?.sync_all();
+        return sync_file(path);
     }
     for entry in fs::read_dir(path)? {
         sync_tree(&entry?.path())?;

@@ -184,7 +184,7 @@ impl DiskFile for FsFile {
     }
 
     fn truncate(&self, len: u64) -> Result<(), DiskError> {
-        self.file.set_len(len).map_err(failed("truncating", &self.path))
+        files::truncate(&self.file, &self.path, len).map_err(failed("truncating", &self.path))
     }
 
     fn len(&self) -> Result<u64, DiskError> {

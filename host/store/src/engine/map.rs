@@ -99,7 +99,7 @@ pub(crate) fn sync_tree(dir: &Path) -> Result<(), KvError> {
             sync_tree(&path)?;
             continue;
         }
-        match fs::File::open(&path).and_then(|file| file.sync_all()) {
+        match numax_os::files::sync_file(&path) {
             // Engines remove files while this runs; nothing refers to them any more.
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(io_failed(&path, error)),
             _ => {}
