@@ -90,7 +90,7 @@ pub fn run(options: &Options) -> Result<()> {
     };
     let (inconclusive, regressed) = (names(Verdict::Inconclusive), names(Verdict::Regressed));
     if !inconclusive.is_empty() {
-        eprintln!("warning: too noisy to decide: {inconclusive}; use more --pairs or a quieter machine");
+        eprintln!("   skipped: a verdict on {inconclusive} (too noisy; use more --pairs)");
     }
     ensure!(
         regressed.is_empty(),

@@ -37,7 +37,7 @@ pub fn ipv6() -> Result<()> {
     if let Err(error) = (1..=3)
         .try_for_each(|host| lan.run(host, &format!("ip addr add fd00::{host}/64 dev eth0 nodad")).map(drop))
     {
-        eprintln!("   not checked: this kernel has no IPv6 ({error})");
+        eprintln!("   skipped: this kernel has no IPv6 ({error})");
         return Ok(());
     }
     let other = |transport| format!("--listen '[::]:9000' --peer '[fd00::1]:9000' --transport {transport}");

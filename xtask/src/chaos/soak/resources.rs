@@ -163,7 +163,7 @@ impl Monitor {
         let trimmed = latest.map(|sample| sample.disk.trimmed).min().unwrap_or(0);
         println!("\nlog trimmed on every node: at least {:.1} MiB", trimmed as f64 / MIB);
         if self.start.elapsed() < MIN_DURATION_FOR_GROWTH {
-            println!("growth: not checked in a run of less than 20 minutes");
+            eprintln!("   skipped: the growth check (it needs 20 minutes)");
             return Ok(());
         }
         ensure!(trimmed > 0, "a node never trimmed its log");
