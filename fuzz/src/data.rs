@@ -100,10 +100,20 @@ pub(crate) fn page(input: Bytes) -> bool {
     ended
 }
 
+/// Applies a client's update, which may have any Yjs content, and reads the document.
+fn client_update(input: &[u8]) -> bool {
+    let core = datastore(1);
+    let (mut draft, key) = draft(&core);
+    let applied = draft.text_apply_update(&key, input).is_ok();
+    let _ = (draft.text_json(&key), draft.text_diff(&key, None), draft.text_clear(&key));
+    applied
+}
+
 /// Whatever our reader of updates lets through, a document can take.
 pub(crate) fn text(input: Bytes) -> bool {
+    let is_accepted = client_update(&input);
     let _ = (read_state_vector(&input), State::load(&input));
-    let Ok(update) = State::read_update(&input) else { return false };
+    let Ok(update) = State::read_update(&input) else { return is_accepted };
     let mut document = Document::new(7);
     let applied = document.apply_update(update).is_ok();
     let _ =
