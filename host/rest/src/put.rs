@@ -27,7 +27,12 @@ pub fn put<E: From<OpenError> + From<KvError>>(
     rows: impl FnOnce(&dyn KvBackend) -> Result<(), E>,
 ) -> Result<bool, E> {
     let _lock = lock(dir)?;
-    put_held(dir, node, engine, files, rows)
+    let replaced = put_held(dir, node, engine, files, rows)?;
+    if !replaced {
+        // Tools recognise a datastore by this file, and may run before a node has opened the new one.
+        Meta::new(node).store(&FsDisk::open(dir).map_err(OpenError::from)?).map_err(OpenError::from)?;
+    }
+    Ok(replaced)
 }
 
 /// The same for a caller that holds the datastore's lock.

@@ -38,6 +38,10 @@ fn a_stopped_datastore_is_saved_put_back_and_carried_to_another_node() {
     let other = run(at, &["snapshot", "restore", id, "--data", "other", "--json"]).expect(0, &[]).out;
     assert_ne!(json(&other)["node"], made["node"], "the identity is the new datastore's own");
     assert_eq!(json(&other)["other_node"], true);
+    // No node has opened this datastore yet.
+    run(at, &["keys", "--data", "other"]).expect(0, &[]);
+    run(at, &["repair", "--data", "other"]).expect(0, &[]);
+    run(at, &["snapshot", "create", "--data", "other"]).expect(0, &[]);
     stopped_node(at, "other");
     // Straight from the other's folder, too.
     let path = format!("data/snapshots/{id}");

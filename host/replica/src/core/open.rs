@@ -58,7 +58,7 @@ impl Core {
             log::open(disk.clone(), config.segment_bytes, from, synced, found.is_none(), |end, record| {
                 replay.record(end, record)
             })?;
-        // Written after the log, so that where this file exists there was a log.
+        // Written after the log, so that where this file exists there was a log, or restored rows that start one.
         if found.as_ref() != Some(&meta) {
             meta.store(&*disk)?;
         }

@@ -6,4 +6,5 @@ mod diff;
 mod look;
 mod migrate;
 mod node;
+mod put;
 mod repair;

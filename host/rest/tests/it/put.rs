@@ -1,0 +1,20 @@
+//! Replacing the rows of a datastore, as a restore does.
+
+use numax_replica::Engine;
+use numax_rest::{RestError, put::put, repair::repair};
+
+use crate::node::Node;
+
+#[test]
+fn tools_read_a_new_datastore_before_a_node_has_opened_it() {
+    for engine in [Engine::Redb, Engine::Fjall, Engine::Sled] {
+        let node = Node::new(1, engine);
+        let replaced = put::<RestError>(node.path(), node.id, engine, |_| Ok(()), |_| Ok(())).unwrap();
+        assert!(!replaced);
+        assert_eq!(node.store().node(), node.id);
+        let report = repair(node.path(), node.id, false, |_| ()).unwrap();
+        assert!(report.done.is_empty(), "{report:?}");
+        node.write(0..1);
+        assert_eq!(node.local("k0").unwrap(), "0");
+    }
+}
