@@ -124,7 +124,8 @@ pub fn dashboard() -> Option<&'static str> {
 
 /// Builds the program and gives its path.
 pub fn numax() -> Result<PathBuf> {
-    program(&[])
+    // The runtime's tests switch this feature on. Without it, the runtime and the crates above it would compile twice.
+    program(&["--features=numax-runtime/experimental-crdts"])
 }
 
 /// Builds the program without what can be left out of it: object stores, and all engines but one.

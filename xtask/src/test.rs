@@ -23,8 +23,12 @@ pub fn run(options: &Options) -> Result<()> {
     shell::step("format", || shell::run(shell::cargo().args(["fmt", "--all", "--check"])))?;
     let dashboard = setup::dashboard();
     shell::step("clippy", || {
-        let all = ["clippy", "--workspace", "--all-targets"];
-        shell::run(shell::cargo().args(all).args(dashboard).args(["--", "-D", "warnings"]))
+        let clippy = |what: &[&str]| {
+            shell::run(shell::cargo().arg("clippy").args(what).args(dashboard).args(["--", "-D", "warnings"]))
+        };
+        clippy(&["--workspace", "--all-targets"])?;
+        // The other steps build the program with `experimental-crdts`, which releases lack.
+        clippy(&["--package", "numax-cli"])
     })?;
     shell::step("lint", lint::run)?;
     shell::step("dependencies", dependencies::check)?;
