@@ -60,13 +60,18 @@ pub fn program(named: Option<&Path>) -> Result<PathBuf> {
     if let Some(named) = named {
         return named.canonicalize().with_context(|| format!("--program {}", named.display()));
     }
+    build(&shell::root(), &shell::target_dir())
+}
+
+/// Builds the optimised and static program of the checkout at `source`, below `target_dir`.
+pub fn build(source: &Path, target_dir: &Path) -> Result<PathBuf> {
     // Naming the target keeps the flag from macros and build scripts, which cannot be static.
     let (target, mut build) = (host()?, shell::cargo());
     build.args(["build", "--locked", "--profile", "dist", "--target", target]);
     build.args(["-p", "numax-cli", "--bin", "numax", setup::DASHBOARD]);
     // In the usual folder, cargo would put this profile's build scripts into target/dist, beside the archive.
-    let folder = shell::target_dir().join("dist-build");
-    shell::run(build.arg("--target-dir").arg(&folder).env("RUSTFLAGS", STATIC))?;
+    let folder = target_dir.join("dist-build");
+    shell::run(build.current_dir(source).arg("--target-dir").arg(&folder).env("RUSTFLAGS", STATIC))?;
     Ok(folder.join(target).join("dist").join(file_name(target)))
 }
 

@@ -1,5 +1,6 @@
 //! Finds and builds the revision that the gate compares against.
 
+use crate::dist::binary;
 use crate::{setup, shell};
 use anyhow::{Context, Result};
 use serde_json::Value;
@@ -28,13 +29,16 @@ pub fn resolve(revision: &str) -> Result<String> {
 }
 
 /// Unpacks a commit into `target/gate` and builds it there. Returns the source folder and the program.
-pub fn build(commit: &str) -> Result<(PathBuf, PathBuf)> {
+pub fn build(commit: &str, is_dist: bool) -> Result<(PathBuf, PathBuf)> {
     let source = shell::target_dir().join("gate").join(commit);
     fs::create_dir_all(&source)?;
     // The files get the commit's time, so cargo does not build them again in the next run.
     let archive = tempfile::NamedTempFile::new()?;
     shell::run(shell::program("git").args(["archive", commit, "--output"]).arg(archive.path()))?;
     shell::run(shell::program("tar").arg("-xf").arg(archive.path()).current_dir(&source))?;
+    if is_dist {
+        return binary::build(&source, &source.join("target")).map(|program| (source, program));
+    }
     shell::run(setup::release_build().args(["--locked", "--target-dir=target"]).current_dir(&source))?;
     let program = source.join("target/release/numax");
     Ok((source, program))

@@ -7,7 +7,7 @@ mod base;
 mod comparison;
 
 use crate::workload::{GUEST, Workload};
-use crate::{setup, shell};
+use crate::{dist, setup, shell};
 use anyhow::{Context, Result, ensure};
 use comparison::{Comparison, Metric, Verdict};
 use serde_json::{Value, json};
@@ -34,6 +34,9 @@ pub struct Options {
     /// Test this program instead of building the working tree.
     #[arg(long, value_name = "FILE")]
     program: Option<PathBuf>,
+    /// Build with the dist profile, as for a release, instead of the release profile.
+    #[arg(long)]
+    dist: bool,
     /// Pairs of runs. More pairs narrow the confidence interval.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(8..=1000))]
     pairs: u32,
@@ -61,9 +64,12 @@ pub fn run(options: &Options) -> Result<()> {
         (None, Some(revision)) => Some(base::resolve(revision)?),
         (None, None) => Some(base::resolve(&base::recorded_commit()?)?),
     };
-    let program = setup::given_or_release(options.program.as_deref())?;
+    let program = match options.program.as_deref() {
+        None if options.dist => setup::toolchain().and_then(|()| dist::program(None))?,
+        given => setup::given_or_release(given)?,
+    };
     let (source, base_program) = match &base_commit {
-        Some(commit) => shell::step(&format!("build commit {commit}"), || base::build(commit))?,
+        Some(commit) => shell::step(&format!("build commit {commit}"), || base::build(commit, options.dist))?,
         None => (shell::root(), setup::given_or_release(options.base_program.as_deref())?),
     };
     // Both programs run the base's guest, because a newer SDK may need a newer host.

@@ -48,14 +48,13 @@ pub const STEPS: [Step; 18] = [
     ("soak", |context| {
         context.xtask(&format!("soak --minutes {}", context.minutes), Some(context.program()?))
     }),
-    // The gate builds its own programs, because both must have the same profile.
-    ("gate", |context| context.xtask("gate", None)),
+    ("gate", |context| context.xtask("gate --dist", Some(context.program()?))),
 ];
 
 /// The options that steps read, and the program that they share.
 #[derive(clap::Args)]
 pub struct Context {
-    /// Use this program instead of building one with the dist profile.
+    /// Use this program instead of building one. The `gate` step expects the dist profile.
     #[arg(long, value_name = "PATH")]
     pub program: Option<PathBuf>,
     /// A .tar.gz of github.com/rustsec/advisory-db [default: NUMAX_ADVISORIES].
