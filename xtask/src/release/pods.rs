@@ -114,7 +114,8 @@ fn start(lan: &Lan, host: u8, spec: &Value) -> Result<Process> {
     let mut script = format!(
         "set -e; umask 022; mkdir -p root/app root/etc root/proc root/dev/shm root/usr/local/bin
          install -m 644 app.* root/app
-         touch root{PROGRAM} root/dev/null; mount --bind ../numax root{PROGRAM}; mount --bind /dev/null root/dev/null
+         touch root{PROGRAM}; mount --bind ../numax root{PROGRAM}
+         for device in /dev/null /dev/random /dev/urandom; do touch root$device; mount --bind $device root$device; done
          mount -t proc proc root/proc; mount -t tmpfs shm root/dev/shm
          for library in $(ldd ../numax | grep -o '/[^ ]*'); do install -D $library root$library; done
          printf 'nameserver {}\\nsearch {NAMESPACE}.svc.cluster.local\\noptions ndots:5\\n' >root/etc/resolv.conf\n",
