@@ -64,7 +64,9 @@ pub fn serve_on_arm64(guest: &Path) -> Result<()> {
 
     let mut build = shell::cargo();
     build.args(["build", "--locked", "-p", "numax-cli", "--bin", "numax", "--target", ARM64]);
-    build.args(["--config", "xtask/arm64.toml"]).env("RUSTFLAGS", STATIC).env("CARGO_INCREMENTAL", "0");
+    // Unoptimised position-independent code needs more GOT entries than the 4,096 that the C library can address.
+    let flags = format!("{STATIC} -C relocation-model=static");
+    build.args(["--config", "xtask/arm64.toml"]).env("RUSTFLAGS", flags).env("CARGO_INCREMENTAL", "0");
     shell::run(build.env("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER", GCC))?;
     // Under sudo, the user namespace may have no access to the checkout.
     let folder = tempfile::tempdir()?;
