@@ -6,6 +6,8 @@
 use crate::{setup, shell};
 use anyhow::{Context, Result, ensure};
 use std::process::{Command, ExitCode};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc;
 
 /// Set while this program is the wrapper.
 const WRAPPING: &str = "NUMAX_FUZZ_WRAPPER";
@@ -51,41 +53,62 @@ pub fn as_wrapper() -> Option<ExitCode> {
     })
 }
 
-/// Builds the fuzzer and runs the targets one after the other.
+/// Builds the fuzzer and runs the targets, one on each core.
 pub fn run(options: &Options) -> Result<()> {
-    setup::toolchain()?;
-    let mut build = shell::cargo();
-    build.args(["build", "--package", "numax-fuzz", "--features", "libfuzzer"]);
-    shell::run(build.env(WRAPPING, "1").env("RUSTC_WORKSPACE_WRAPPER", std::env::current_exe()?))?;
-    let learnt = shell::target_dir().join("fuzz");
-    let fuzzer = || shell::program(shell::target_dir().join("debug/numax-fuzz"));
+    build()?;
     let all = shell::output(fuzzer().current_dir(shell::root().join("fuzz/corpus")))?;
     let all: Vec<String> = all.lines().map(str::to_owned).collect();
-    let mut failed = Vec::new();
-    for target in if options.targets.is_empty() { &all } else { &options.targets } {
+    let targets = if options.targets.is_empty() { &all } else { &options.targets };
+    for target in targets {
         ensure!(all.contains(target), "there is no target {target}; there are {}", all.join(", "));
-        let found = format!("fuzz/corpus/{target}/");
-        std::fs::create_dir_all(learnt.join(target))?;
-        let run = fuzzer()
-            .env("NUMAX_FUZZ", target)
-            .args([format!("-max_total_time={}", options.seconds), format!("-artifact_prefix={found}")])
-            .args(["-timeout=20", "-rss_limit_mb=1024"])
-            .arg(learnt.join(target))
-            .arg(&found)
-            .output()
-            .context("the fuzzer does not start")?;
-        let said = String::from_utf8_lossy(&run.stderr);
-        let figures = said.lines().rfind(|line| line.contains(" cov: ")).unwrap_or_default();
-        println!("{target}: {figures}");
-        if !run.status.success() {
-            println!("{}", &said[said.find(figures).unwrap_or(0) + figures.len()..]);
-        }
-        failed.extend((!run.status.success()).then_some(found));
     }
-    ensure!(
-        failed.is_empty(),
-        "inputs that fail are in {}; `cargo test -p numax-fuzz` replays them",
-        failed.join(", ")
-    );
+    let next = AtomicUsize::new(0);
+    let (sender, results) = mpsc::channel();
+    std::thread::scope(|scope| {
+        for _ in 0..std::thread::available_parallelism().map_or(1, usize::from) {
+            scope.spawn(|| {
+                while let Some(target) = targets.get(next.fetch_add(1, Ordering::SeqCst)) {
+                    let _ = sender.send(fuzz(target, options.seconds));
+                }
+            });
+        }
+    });
+    let failed: Vec<String> = results.try_iter().filter_map(Result::err).map(|e| format!("{e:#}")).collect();
+    ensure!(failed.is_empty(), "{}", failed.join("\n"));
+    Ok(())
+}
+
+fn build() -> Result<()> {
+    setup::toolchain()?;
+    let mut build = shell::cargo();
+    build.args(["build", "--bin=numax-fuzz", "--package=numax-fuzz", "--features=numax-fuzz/libfuzzer"]);
+    // The program is not built. Naming it gives the dependencies the features with which they are already compiled.
+    build.arg("--package=numax-cli");
+    shell::run(build.env(WRAPPING, "1").env("RUSTC_WORKSPACE_WRAPPER", std::env::current_exe()?))
+}
+
+fn fuzzer() -> Command {
+    shell::program(shell::target_dir().join("debug/numax-fuzz"))
+}
+
+/// Runs one target, and prints libFuzzer's last figures. After a failure it also prints what followed them.
+fn fuzz(target: &str, seconds: u32) -> Result<()> {
+    let learnt = shell::target_dir().join("fuzz").join(target);
+    let found = format!("fuzz/corpus/{target}/");
+    std::fs::create_dir_all(&learnt)?;
+    let run = fuzzer()
+        .env("NUMAX_FUZZ", target)
+        .args([format!("-max_total_time={seconds}"), format!("-artifact_prefix={found}")])
+        .args(["-timeout=20", "-rss_limit_mb=1024"])
+        .arg(learnt)
+        .arg(&found)
+        .output()
+        .context("the fuzzer does not start")?;
+    let said = String::from_utf8_lossy(&run.stderr);
+    let figures = said.lines().rfind(|line| line.contains(" cov: ")).unwrap_or_default();
+    let rest =
+        if run.status.success() { "" } else { &said[said.find(figures).unwrap_or(0) + figures.len()..] };
+    println!("{target}: {figures}{rest}");
+    ensure!(run.status.success(), "a failing input is in {found}; `cargo test -p numax-fuzz` replays it");
     Ok(())
 }
