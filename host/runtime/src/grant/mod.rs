@@ -280,8 +280,8 @@ impl ModuleGrant {
             // Whoever chooses a URL can cause this line, so it is no advice.
             tracing::warn!(module = %self.name, "denied: a cloud's metadata service, which gives out the machine's credentials, would take {line}");
         } else {
-            // `numax dev` hears of this target, and takes what stands behind the colon.
-            tracing::warn!(target: "numax::denied", module = %self.name, "denied; to allow it, add under [capabilities], to the line of this name if there is one: {line}");
+            // `numax dev` reads the field `policy_line`.
+            tracing::warn!(target: "numax::denied", module = %self.name, policy_line = %line, "capability denied; to allow it, add this grant under [capabilities], or merge it into the line of the same name");
         }
         line
     }
@@ -300,7 +300,7 @@ impl ModuleGrant {
     }
 
     /// Tells of what is probably a mistake of the module's, once for each version.
-    pub(crate) fn warn_once(&self, warning: &'static str) {
+    pub(crate) fn warn_once(&self, warning: &str) {
         if self.is_new(warning) {
             tracing::warn!(module = %self.name, "{warning}");
         }

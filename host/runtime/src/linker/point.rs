@@ -9,24 +9,42 @@ pub(crate) struct Wraps<'a> {
     pub(crate) points: Vec<(&'static str, &'static str)>,
 }
 
+/// Warns if a commit point releases a lock in the middle of a handler. The code after it runs without the lock.
+pub(crate) fn warn_of_locks(data: &Data, interface: &str, function: &str) {
+    if data.session.named_locks() == 0 {
+        return;
+    }
+    let action = match interface.split_once('/').map_or(interface, |(package, _)| package) {
+        _ if function.starts_with("[method]input-stream.") => "read a body, a file or a socket",
+        _ if interface == "wasi:io/poll" => "waited for a timer, a body or a response",
+        _ if interface == "wasi:http/outgoing-handler" => "sent an HTTP request",
+        "wasi:filesystem" => "changed a file",
+        "wasi:sockets" => "used the network",
+        // The other commit points send the handler's response or end the handler.
+        _ => return,
+    };
+    data.session.grant().warn_once(&format!(
+        "a lock was released inside the handler: the handler {action}, which ends the turn; \
+         take the lock after that step, or commit the turn before it"
+    ));
+}
+
 /// Wraps a function of WASI as a commit point: the turn's batch is committed, then the function runs.
 ///
 /// ```text
 /// point!(linker, "wasi:io/poll", "[method]pollable.block", |data, p: Resource<DynPollable>| HostPollable::block(&mut data.table, p).await.map(|()| ((),)))
 /// ```
 /// A function that is synchronous in WASI may be linked like this too; for the guest nothing changes. An optional
-/// `unless` condition says when the call is no commit point, and `before` is done while the turn is still open.
+/// `unless` condition says when the call is no commit point.
 macro_rules! point {
     ($linker:ident, $interface:literal, $function:literal, |$data:ident $(, $arg:ident : $ty:ty)*| $body:expr) => {
         point!($linker, $interface, $function, unless false, |$data $(, $arg: $ty)*| $body)
-    };
-    ($linker:ident, $interface:literal, $function:literal, before $before:expr, |$data:ident $(, $arg:ident : $ty:ty)*| $body:expr) => {
-        point!($linker, $interface, $function, unless { $before; false }, |$data $(, $arg: $ty)*| $body)
     };
     ($linker:ident, $interface:literal, $function:literal, unless $exempt:expr, |$data:ident $(, $arg:ident : $ty:ty)*| $body:expr) => {{
         $linker.points.push(($interface, $function));
         $crate::linker::wrap::wrap!($linker.linker, $interface, $function, |$data $(, $arg: $ty)*| {
             if !$exempt {
+                $crate::linker::point::warn_of_locks($data, $interface, $function);
                 $data.session.commit().await?;
             }
             $body

@@ -124,15 +124,6 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
     exit(l)
 }
 
-/// Few expect that reading ends a turn, and what its locks were to guard is then lost without a sign.
-fn warn_of_locks(data: &Data) {
-    if data.session.named_locks() > 0 {
-        data.session.grant().warn_once(
-            "a turn with a lock has read a body, a file or a socket, which ends the turn and lets the lock go; read before locking",
-        );
-    }
-}
-
 fn waits(l: &mut Wraps<'_>) -> Result<()> {
     point!(l, "wasi:io/poll", "poll", |d, list: Vec<Resource<DynPollable>>| Ok((poll(d, list).await?,)));
     point!(l, "wasi:io/poll", "[method]pollable.block", |d, p: Resource<DynPollable>| {
@@ -141,7 +132,7 @@ fn waits(l: &mut Wraps<'_>) -> Result<()> {
             None => HostPollable::block(&mut d.table, p).await,
         }
     });
-    point!(l, "wasi:io/streams", "[method]input-stream.blocking-read", before warn_of_locks(d), |d, i: Input, n: u64| {
+    point!(l, "wasi:io/streams", "[method]input-stream.blocking-read", |d, i: Input, n: u64| {
         let r = In::blocking_read(&mut d.table, i, n).await;
         stream(&mut d.table, r)
     });

@@ -81,7 +81,7 @@ async fn folders_are_nested_only_so_deep_by_making_or_by_moving() {
 async fn a_lock_that_ends_by_reading_is_told_of() {
     let (node, (_root, grants)) = (Node::new(), folders());
     let server = outside(&node, "folders-lock", &grants).await;
-    let told = || crate::logs::of("folders-lock").concat().matches("read before locking").count();
+    let told = || crate::logs::of("folders-lock").concat().matches("a lock was released inside the handler").count();
     does(&server, "read /ro/file\nlock").await;
     assert_eq!(told(), 0);
     does(&server, "lock\nread /ro/file\nlock\nread /ro/file").await;

@@ -388,3 +388,16 @@ async fn an_exit_in_a_handler_is_called_that() {
     let said = |line: &String| line.contains("called exit(0)") && line.contains("has to return");
     assert!(lines.iter().any(said), "{lines:?}");
 }
+
+#[tokio::test]
+async fn a_lock_that_a_wait_releases_is_logged_once() {
+    let node = Node::new();
+    let server = turns(&node, "turns-released").await;
+    let warnings = || logs::of("turns-released").concat().matches("a lock was released").count();
+    for (path, expected) in
+        [("/lock-respond", 0), ("/lock-commit-sleep", 0), ("/lock-sleep", 1), ("/lock-sleep", 1)]
+    {
+        assert_eq!(get(server.addr(), path).await.text(), "done");
+        assert_eq!(warnings(), expected, "{path}");
+    }
+}

@@ -112,12 +112,15 @@ struct Log {
 struct Line {
     message: String,
     beside: String,
+    /// The line of the policy that would allow a denied call.
+    policy_line: Option<String>,
 }
 
 impl Visit for Line {
     fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
         let _ = match field.name() {
             "message" => write!(self.message, "{value:?}"),
+            "policy_line" => write!(self.policy_line.get_or_insert_default(), "{value:?}"),
             name => write!(self.beside, " {name}={value:?}"),
         };
     }
@@ -138,15 +141,15 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Log {
     fn on_event(&self, event: &Event<'_>, spans: Context<'_, S>) {
         let mut line = Line::default();
         event.record(&mut line);
-        let (Line { message, beside }, screen) = (line, &self.screen);
+        let (Line { message, beside, policy_line }, screen) = (line, &self.screen);
+        if let Some(line) = policy_line {
+            // This fails only while the command is ending.
+            let _ = self.denied.send(line);
+            return;
+        }
         let text = match (event.metadata().target(), *event.metadata().level()) {
             ("numax::guest", _) => format!("{} {message}", screen.paint(2, "│")),
             ("access", _) => format!("{message}{beside}"),
-            ("numax::denied", _) => {
-                // The line stands behind what introduces it. Nobody may wait for it: then numax ends.
-                let _ = self.denied.send(message.split_once(": ").map_or("", |(_, line)| line).to_owned());
-                return;
-            }
             (_, Level::ERROR) => format!("{} {message}{beside}", screen.paint(31, "error:")),
             (_, Level::WARN) => format!("{} {message}{beside}", screen.paint(33, "warning:")),
             _ => return,

@@ -111,6 +111,16 @@ impl wasip2::exports::http::incoming_handler::Guest for Turns {
                 incr("locked");
                 answer(out, 200, &seen.to_string());
             }
+            "/lock-respond" | "/lock-commit-sleep" | "/lock-sleep" => {
+                turn::lock_here("lock").expect("lock");
+                if path == "/lock-commit-sleep" {
+                    turn::commit();
+                }
+                if path != "/lock-respond" {
+                    std::thread::sleep(std::time::Duration::from_millis(1));
+                }
+                answer(out, 200, "done");
+            }
             "/lock-first" | "/edit-first" => in_order(path == "/lock-first", out),
             "/locks" => {
                 let taken = (0..1000).take_while(|n| turn::lock_here(&n.to_string()).is_ok()).count();
