@@ -180,6 +180,13 @@ impl Draft {
         self.usage.is_nearly_full()
     }
 
+    /// How much the batch has used of the limit that it is closest to, in percent.
+    pub fn percent_used(&self) -> usize {
+        // A document's edits have a lower limit than the batch, and are a part of its bytes.
+        let edits = if self.holds_texts() { 100 * self.bytes() / numax_yjs::MAX_EDIT } else { 0 };
+        self.usage.percent_used().max(edits)
+    }
+
     /// An upper bound of the bytes that the batch takes in the log, so far.
     pub fn bytes(&self) -> usize {
         self.usage.bytes()

@@ -113,6 +113,20 @@ impl Cost {
         (0..=(bytes + SEGMENT_ROW) / MAX_VALUE).fold(row(bytes), |sum, _| sum.plus(row(0)))
     }
 
+    /// Each limited measure with its limit and its name.
+    fn limits(self) -> [(usize, usize, &'static str); 4] {
+        [
+            (self.ops, MAX_BATCH_OPS, "operations"),
+            (self.bytes, MAX_BATCH_BYTES, "bytes"),
+            (self.dots, MAX_BATCH_DOTS, "writes that its removals take out"),
+            (
+                self.replaces,
+                MAX_REPLACED,
+                "bytes of stored values that it changes or removes, a text's sixteen times",
+            ),
+        ]
+    }
+
     fn minus(self, other: Self) -> Self {
         Self {
             ops: self.ops.saturating_sub(other.ops),
@@ -148,18 +162,8 @@ impl Usage {
     /// When the batch would be too large; nothing is counted then.
     pub(super) fn replace(&mut self, old: Cost, new: Cost) -> Result<(), DraftError> {
         let sum = self.0.minus(old).plus(new);
-        let limits = [
-            (sum.ops, MAX_BATCH_OPS, "operations"),
-            (sum.bytes, MAX_BATCH_BYTES, "bytes"),
-            (sum.dots, MAX_BATCH_DOTS, "writes that its removals take out"),
-            (
-                sum.replaces,
-                MAX_REPLACED,
-                "bytes of stored values that it changes or removes, a text's sixteen times",
-            ),
-        ];
         // What shrinks a batch is always allowed.
-        if let Some((size, limit, what)) = limits.into_iter().find(|(size, limit, _)| size > limit)
+        if let Some((size, limit, what)) = sum.limits().into_iter().find(|(size, limit, _)| size > limit)
             && new != Cost::default()
         {
             return Err(DraftError::Invalid(format!(
@@ -204,6 +208,11 @@ impl Usage {
             || self.0.bytes + two_writes > MAX_BATCH_BYTES
             || self.0.dots > MAX_BATCH_DOTS / 2
             || self.0.replaces > MAX_REPLACED / 2
+    }
+
+    pub(super) fn percent_used(&self) -> usize {
+        let shares = self.0.limits().map(|(size, limit, _)| size.saturating_mul(100) / limit);
+        shares.into_iter().max().unwrap_or(0)
     }
 
     pub(super) fn ops(&self) -> usize {

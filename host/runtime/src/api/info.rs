@@ -18,4 +18,8 @@ impl Host for Session {
     async fn node(&mut self) -> Answer<String> {
         self.backend().node_id().await.map(|id| id.to_string()).map_err(SessionError::Unavailable)
     }
+
+    async fn client_address(&mut self) -> wasmtime::Result<Option<String>> {
+        Ok(self.client.map(|address| address.to_string()))
+    }
 }

@@ -20,4 +20,8 @@ impl Host for Session {
         Session::rollback(self);
         Ok(())
     }
+
+    async fn usage(&mut self) -> wasmtime::Result<u8> {
+        Ok(self.percent_used())
+    }
 }

@@ -67,6 +67,7 @@ pub(super) const NUMAX: &[Interface] = &[
             f("lock-here", Harmless, Nothing("among the module's own turns")),
             f("commit", Point, Nothing("its own turn")),
             f("rollback", Harmless, Nothing("its own turn")),
+            f("usage", Harmless, Nothing("its own turn")),
         ],
     },
     Interface {
@@ -130,6 +131,7 @@ pub(super) const NUMAX: &[Interface] = &[
             f("name", Harmless, Nothing("about itself")),
             f("grants", Harmless, Nothing("about itself")),
             f("node", Harmless, Nothing("its own node")),
+            f("client-address", Harmless, Nothing("its own request")),
         ],
     },
 ];

@@ -8,6 +8,7 @@ use crate::module::Module;
 use crate::runtime::{Runtime, Slot, begin_call, classify};
 use http::{Method, Request, Response, StatusCode};
 use numax_crdt::Dot;
+use numax_http::Client;
 use numax_http::files::Readers;
 use numax_http::headers::join_cookies;
 use numax_limits::{Account, IdleInstances, metered};
@@ -91,7 +92,7 @@ impl InstancePool {
     pub(super) async fn run(
         self: Arc<Self>,
         mut request: Request<WasiBody>,
-        is_https: bool,
+        client: Client,
         head: oneshot::Sender<Head>,
     ) -> Result<(), RunError> {
         let grant = self.module.grant();
@@ -103,7 +104,7 @@ impl InstancePool {
         join_cookies(request.headers_mut());
         begin_call(&mut instance.slot.store)?;
         let (meter, body) = (instance.slot.store.data().cpu.clone(), request.extensions_mut().remove());
-        let result = metered(&meter, Box::pin(instance.call(request, is_https, head))).await;
+        let result = metered(&meter, Box::pin(instance.call(request, client, head))).await;
         let data = instance.slot.store.data_mut();
         let was_unavailable = data.session.take_unavailable();
         let has_succeeded = result.map_err(|error| match classify(error, &self.module) {
@@ -177,7 +178,7 @@ impl Instance {
     async fn call(
         &mut self,
         request: Request<WasiBody>,
-        is_https: bool,
+        client: Client,
         head: oneshot::Sender<Head>,
     ) -> wasmtime::Result<bool> {
         let store = &mut self.slot.store;
@@ -189,8 +190,9 @@ impl Instance {
         let live = data.session.live.clone();
         live.begin_request(request.method() == Method::GET);
         data.outputs.is_head = request.method() == Method::HEAD;
-        let request =
-            data.http().new_incoming_request(if is_https { Scheme::Https } else { Scheme::Http }, request)?;
+        data.session.client = Some(client.address.ip());
+        let scheme = if client.is_https { Scheme::Https } else { Scheme::Http };
+        let request = data.http().new_incoming_request(scheme, request)?;
         // A reused instance could keep every request, so the headers count as its memory.
         let request = crate::linker::headers::counted(data, request)?;
         let has_succeeded = Arc::new(AtomicBool::new(false));

@@ -14,6 +14,7 @@ use http::header::CONTENT_LENGTH;
 use http::{Method, Request, Response, StatusCode, Uri};
 use http_body::Body;
 use http_body_util::BodyExt;
+use numax_http::Client;
 use numax_http::headers::{allows_body, content_length};
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -61,7 +62,7 @@ impl Invoker {
         &self,
         pool: &Arc<InstancePool>,
         request: Request<WasiBody>,
-        is_https: bool,
+        client: Client,
     ) -> Response<WasiBody> {
         let (target, is_head) = (request.uri().clone(), request.method() == Method::HEAD);
         let failures = FailureLog { grant: pool.module.grant(), target: &target };
@@ -72,7 +73,7 @@ impl Invoker {
         let upload = request.extensions().get().cloned();
         let (sender, receiver) = oneshot::channel();
         let mut call: Call = Box::pin(schedule(self.heavy.clone(), pool.clone(), move |pool| {
-            pool.run(request, is_https, sender)
+            pool.run(request, client, sender)
         }));
         let (head, result) = self.wait_for_head(pool, &mut call, receiver, upload).await;
         let Some(head) = head else {

@@ -87,6 +87,11 @@ impl Session {
         self.locks.keys().filter(|lock| matches!(lock, Exclusive::Lock { .. })).count()
     }
 
+    /// How much the turn has used of the limit on locks, in percent.
+    pub(super) fn percent_of_locks(&self) -> usize {
+        100 * self.named_locks() / MAX_LOCKS
+    }
+
     fn documents(&self) -> impl Iterator<Item = Exclusive> {
         self.open.iter().flat_map(|open| open.draft.held_texts()).map(Exclusive::document)
     }

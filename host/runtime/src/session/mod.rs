@@ -36,6 +36,7 @@ use numax_os::process::thread_time;
 use numax_policy::{Capability, KeyPattern, Subject, Values};
 use numax_replica::{Draft, DraftError, Mark, Reader, Replica, WriterId};
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -83,6 +84,8 @@ pub struct Session {
     registrations: Option<Registrations>,
     /// The `live` calls of the current request.
     pub(crate) live: live::PlanSlot,
+    /// The client of the current request.
+    pub(crate) client: Option<IpAddr>,
     /// A call has answered `unavailable`: what the guest does now is not its fault.
     was_unavailable: bool,
     lost: Option<Lost>,
@@ -127,6 +130,7 @@ impl Session {
             locks: BTreeMap::new(),
             registrations: None,
             live: live::PlanSlot::default(),
+            client: None,
             was_unavailable: false,
             lost: None,
             charged: 0.into(),
@@ -225,6 +229,12 @@ impl Session {
     /// See [`Draft::is_nearly_full`]; the same of its messages.
     pub(crate) fn is_nearly_full(&self) -> bool {
         self.open.as_ref().is_some_and(|open| open.draft.is_nearly_full()) || self.is_outbox_full()
+    }
+
+    /// How much the turn has used of the limit that it is closest to, in percent.
+    pub(crate) fn percent_used(&self) -> u8 {
+        let batch = self.open.as_ref().map_or(0, |open| open.draft.percent_used());
+        batch.max(self.percent_of_locks()).max(self.percent_of_outbox()).min(100) as u8
     }
 
     /// Authorises a listing: the module may read some of the keys with this prefix. The caller leaves out the others.

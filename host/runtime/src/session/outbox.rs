@@ -60,6 +60,11 @@ impl Session {
         self.outbox.len() >= MAX_MESSAGES || self.outbox_bytes() + MAX_PAYLOAD > MAX_BYTES
     }
 
+    /// How much the turn has used of the limits on messages, in percent.
+    pub(super) fn percent_of_outbox(&self) -> usize {
+        (100 * self.outbox.len() / MAX_MESSAGES).max(100 * self.outbox_bytes() / MAX_BYTES)
+    }
+
     fn outbox_bytes(&self) -> usize {
         self.outbox.iter().map(|message| message.payload.len()).sum()
     }

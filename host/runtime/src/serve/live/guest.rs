@@ -123,7 +123,7 @@ impl Guest {
     async fn get(&self, pool: &Arc<InstancePool>, request: Request<WasiBody>) -> Response<WasiBody> {
         match pool.module.documents() {
             Some(access) => documents::respond(access, request.into_parts().0, self.client).await,
-            None => self.worker.invoker.invoke(pool, request, self.client.is_https).await,
+            None => self.worker.invoker.invoke(pool, request, self.client).await,
         }
     }
 
@@ -193,8 +193,7 @@ impl Guest {
         });
         *request.body_mut() = body.boxed_unsync();
         let began = std::time::Instant::now();
-        let (head, body) =
-            self.worker.invoker.invoke(&pool, request, self.client.is_https).await.into_parts();
+        let (head, body) = self.worker.invoker.invoke(&pool, request, self.client).await.into_parts();
         pool.module.grant().answered(head.status.as_u16(), began.elapsed());
         match read_body(body).await {
             Some(body) => event(head.status, &body),
