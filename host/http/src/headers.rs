@@ -39,7 +39,7 @@ pub fn join_cookies(headers: &mut HeaderMap) {
 }
 
 /// The elements of a comma-separated list, over all lines of the header.
-pub(crate) fn list<'a>(
+pub fn list<'a>(
     headers: &'a HeaderMap,
     name: &str,
 ) -> impl DoubleEndedIterator<Item = &'a [u8]> + use<'a> {

@@ -5,9 +5,14 @@
 //! no instance, so a forged name costs little but its connection.
 
 use crate::backend::Backend;
-use http::header::{COOKIE, SET_COOKIE};
-use http::{HeaderMap, HeaderValue};
+use http::header::{
+    ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_EXPOSE_HEADERS,
+    ACCESS_CONTROL_REQUEST_HEADERS, COOKIE, SET_COOKIE,
+};
+use http::request::Parts;
+use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use numax_crdt::{Dot, Origin};
+use numax_http::headers::list;
 use std::time::Duration;
 
 /// Of the header and of the cookie.
@@ -26,6 +31,33 @@ pub(super) fn name(headers: &mut HeaderMap, Dot { origin, seq }: Dot) {
     if let Ok(name) = HeaderValue::try_from(name) {
         headers.insert(NAME, name);
     }
+    add_to_cors_list(headers, ACCESS_CONTROL_EXPOSE_HEADERS);
+}
+
+/// Whether a request is a CORS preflight that asks to send the header.
+pub(super) fn is_preflight(request: &Parts) -> bool {
+    request.method == Method::OPTIONS && is_listed(&request.headers, &ACCESS_CONTROL_REQUEST_HEADERS)
+}
+
+/// Allows the header in the response to a preflight.
+pub(super) fn allow(headers: &mut HeaderMap) {
+    add_to_cors_list(headers, ACCESS_CONTROL_ALLOW_HEADERS);
+}
+
+/// Adds the header's name to a CORS list of a response, if the module has allowed the request's origin.
+fn add_to_cors_list(headers: &mut HeaderMap, field: HeaderName) {
+    if !headers.contains_key(ACCESS_CONTROL_ALLOW_ORIGIN) || is_listed(headers, &field) {
+        return;
+    }
+    let names: Vec<_> = list(headers, field.as_str()).chain([NAME.as_bytes()]).collect();
+    if let Ok(names) = HeaderValue::try_from(names.join(&b", "[..])) {
+        // This fails if the guest has filled the header map.
+        let _ = headers.try_insert(field, names);
+    }
+}
+
+fn is_listed(headers: &HeaderMap, field: &HeaderName) -> bool {
+    list(headers, field.as_str()).any(|name| name.eq_ignore_ascii_case(NAME.as_bytes()))
 }
 
 /// Takes the cookie of a batch that did not come, so that its browser does not wait with every request.

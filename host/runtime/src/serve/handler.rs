@@ -121,12 +121,13 @@ impl ModuleHandler {
             Some(named) => !batch::arrives(&**pool.runtime.backend(), named).await,
             None => false,
         };
+        let is_batch_preflight = batch::is_preflight(&head);
         exchange.set_activity(Activity::Application);
         let saved =
             (pool.module.may_use_live() && head.method == Method::GET).then(|| Box::new(head.clone()));
         let mut response = match pool.module.documents() {
             Some(access) => Box::pin(live::documents::respond(access, head, client)).await,
-            None => self.invoker.invoke(pool, Request::from_parts(head, body), client.is_https).await,
+            None => self.invoker.invoke(pool, Request::from_parts(head, body), client).await,
         };
         if let Some(request) = saved {
             let candidate = Candidate { request, client, exchange, pool, worker: &self.live_worker };
@@ -134,6 +135,9 @@ impl ModuleHandler {
         }
         if is_batch_missing {
             batch::forget(response.headers_mut());
+        }
+        if is_batch_preflight {
+            batch::allow(response.headers_mut());
         }
         if response
             .headers()

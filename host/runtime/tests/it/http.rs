@@ -620,6 +620,28 @@ async fn a_request_that_names_a_batch_sees_it_or_is_told_that_it_has_not_come() 
 }
 
 #[tokio::test]
+async fn a_page_of_an_allowed_origin_can_read_the_batch_header_and_send_it_back() {
+    let node = Node::new();
+    let server = web(&node, "http-cors").await;
+    let preflight = "access-control-request-headers: content-type,Numax-Batch\r\n";
+    for (method, request, field) in [
+        ("POST", "", "access-control-expose-headers"),
+        ("OPTIONS", preflight, "access-control-allow-headers"),
+    ] {
+        for (from_module, expected) in [
+            (String::new(), "numax-batch"),
+            (format!("{field}=etag&{field}=link"), "etag, link, numax-batch"),
+            (format!("{field}=*"), "*, numax-batch"),
+            (format!("{field}=Numax-Batch,etag"), "Numax-Batch,etag"),
+        ] {
+            let target = format!("/cors?access-control-allow-origin=*&{from_module}");
+            assert_eq!(ask(server.addr(), method, &target, request).await.head.header(field), Some(expected));
+        }
+        assert_eq!(ask(server.addr(), method, "/cors", request).await.head.header(field), None);
+    }
+}
+
+#[tokio::test]
 async fn the_answer_to_a_head_announces_a_body_that_it_need_not_have() {
     let node = Node::new();
     let server = web(&node, "http-head").await;

@@ -146,6 +146,16 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
                 write(&body.write().expect("write"), query.as_bytes());
                 OutgoingBody::finish(body, None).expect("finish");
             }
+            // Writes, and responds with the headers in the query: `name=value&name=value`.
+            "/cors" => {
+                incr("visits");
+                let headers = query.split('&').filter_map(|header| header.split_once('='));
+                let headers: Vec<_> = headers.map(|(name, value)| (name.to_owned(), value.into())).collect();
+                let response = OutgoingResponse::new(Fields::from_list(&headers).expect("headers"));
+                let body = response.body().expect("body");
+                ResponseOutparam::set(out, Ok(response));
+                OutgoingBody::finish(body, None).expect("finish");
+            }
             "/visit" => {
                 incr("visits");
                 answer(out, 200, "");
