@@ -24,6 +24,7 @@ pub mod batch;
 pub mod codec;
 pub mod exchange;
 pub mod family;
+mod folds;
 pub mod hlc;
 pub mod id;
 pub mod key;

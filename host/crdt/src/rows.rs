@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::{codec::CodecError, family::text::Folds, id::Origin, kind::Kind};
+use crate::{codec::CodecError, folds::Folds, id::Origin, kind::Kind};
 
 /// The rows of **one** (kind, key), ordered by their subkey.
 ///

@@ -29,7 +29,7 @@ pub fn line(capability: Capability, subject: &str) -> String {
 #[must_use]
 pub fn exact_line(capability: Capability, subject: Subject<'_>) -> Option<String> {
     let name = subject.text();
-    let is_no_topic = || name.len() > crate::parse::MAX_TOPIC || TopicPattern::parse(&name).is_err();
+    let is_no_topic = || name.len() > crate::pattern::MAX_TOPIC || TopicPattern::parse(&name).is_err();
     let unfit = match (capability, subject) {
         (_, Subject::Keys(keys)) => keys.start().contains('*'),
         // A subscription is meant as a pattern.

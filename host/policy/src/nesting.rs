@@ -7,7 +7,7 @@ use wasmparser::{
     ComponentType, ComponentTypeDeclaration, ElementItems, Instance, Parser, Payload,
 };
 
-use crate::surface::{NotWasm, Surface};
+use crate::not_wasm::NotWasm;
 
 /// Bytes of a component written out, without its core modules.
 const MAX_BYTES: usize = 4 << 20;
@@ -38,7 +38,7 @@ const ENTRY: u64 = 4;
 /// Bytes of a page of memory.
 const PAGE: u64 = 64 << 10;
 
-/// The most [overhead](Surface::overhead) of all instances of a component. Nothing interrupts the engine while it writes them.
+/// The most [overhead](InstanceSize::overhead) of all instances of a component. Nothing interrupts the engine while it writes them.
 const MAX_OVERHEAD: u64 = 8 << 20;
 
 /// Bytes of a nested component's table of handles once it has had all that an instance may have. It does not shrink.
@@ -50,7 +50,7 @@ const MAX_DESCRIBED: u64 = 24 << 20;
 /// What the file has defined so far.
 #[derive(Default)]
 struct Defined {
-    /// The greatest [overhead](Surface::overhead).
+    /// The greatest [overhead](InstanceSize::overhead).
     heaviest: u64,
     /// Bytes with which the largest memory begins.
     memory: u64,
@@ -82,13 +82,22 @@ struct Size {
     handle_tables: u64,
 }
 
-/// Refuses a component that is too large to be written out. Gives a surface with nothing but what an instance of it holds.
-pub(crate) fn check(component: &[u8]) -> Result<Surface, NotWasm> {
+/// The memory that an instance needs, in bytes.
+#[derive(Debug)]
+pub(crate) struct InstanceSize {
+    /// For its imports, exports, globals and segments, at most.
+    pub(crate) overhead: u64,
+    /// The initial size of its largest memory.
+    pub(crate) memory: u64,
+}
+
+/// Refuses a component that is too large to be written out.
+pub(crate) fn check(component: &[u8]) -> Result<InstanceSize, NotWasm> {
     let mut defined = Defined::default();
     let size = written_out(component, 0, &mut defined)?;
     let overhead = bounded(size.overhead.saturating_add(size.unknown.saturating_mul(defined.heaviest)))?;
     let overhead = overhead.saturating_add(size.handle_tables.saturating_mul(HANDLES));
-    Ok(Surface { overhead, memory: defined.memory, ..Surface::default() })
+    Ok(InstanceSize { overhead, memory: defined.memory })
 }
 
 fn bounded(overhead: u64) -> Result<u64, NotWasm> {
@@ -97,10 +106,10 @@ fn bounded(overhead: u64) -> Result<u64, NotWasm> {
 }
 
 /// The same for a core module.
-pub(crate) fn check_core(module: &[u8]) -> Result<Surface, NotWasm> {
+pub(crate) fn check_core(module: &[u8]) -> Result<InstanceSize, NotWasm> {
     let mut defined = Defined::default();
     let overhead = define(module, &mut defined)?;
-    Ok(Surface { core: true, overhead, memory: defined.memory, ..Surface::default() })
+    Ok(InstanceSize { overhead, memory: defined.memory })
 }
 
 /// Adds a core module, and gives the bytes that an instance of it holds beside its memories and tables.

@@ -13,9 +13,6 @@ pub(crate) const MAX_LIST: usize = 1000;
 /// Folders, which are open files, and routes, with which every request is compared.
 pub(crate) const MAX_SHORT: usize = 100;
 
-/// Bytes of a topic pattern. The runtime takes no longer topic or pattern from a guest, so a longer grant would match nothing.
-pub(crate) const MAX_TOPIC: usize = 255;
-
 /// Bytes of a route, and of the path at which a guest sees a folder, of which each instance has a copy.
 pub(crate) const MAX_PATH: usize = 255;
 
@@ -25,7 +22,7 @@ const MAX_TOKENS: usize = 100_000;
 
 use crate::capability::{Access, FsGrant, Values};
 use crate::network::{Endpoint, Host, Outbound};
-use crate::pattern::{KeyPattern, KeyPatterns, TopicPattern};
+use crate::pattern::{KeyPattern, KeyPatterns, MAX_TOPIC, TopicPattern};
 use crate::policy::{BUILT, Http, MAX_COPIES, OUTPUT, Policy, Quotas, Reuse, WasiVersion};
 use crate::text::quote;
 use crate::toml_reader::{Section, Value, read};

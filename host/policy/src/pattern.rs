@@ -180,6 +180,9 @@ impl KeyPatterns {
     }
 }
 
+/// Bytes of a topic pattern. The runtime takes no longer topic or pattern from a guest, so a longer grant would match nothing.
+pub(crate) const MAX_TOPIC: usize = 255;
+
 /// Which topics a grant or a subscription covers: segments between dots, `*` one segment, a
 /// trailing `>` one or more.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -7,8 +7,7 @@ use numax_crdt::Kind;
 
 use crate::capability::{Access, Capability, FsGrant, Subject, Values};
 use crate::network::{Endpoint, Host, Outbound};
-use crate::parse::MAX_TOPIC;
-use crate::pattern::{KeyPattern, KeyPatterns, TopicPattern, segments};
+use crate::pattern::{KeyPattern, KeyPatterns, MAX_TOPIC, TopicPattern, segments};
 
 /// How a policy begins that `numax build` has put beside a component.
 pub const BUILT: &str = "# Written by `numax build`";

@@ -4,7 +4,8 @@ use numax_crdt::Kind;
 use serde_json::{Map, Value, json};
 
 use crate::capability::Values;
-use crate::parse::{MAX_LIST, MAX_PATH, MAX_SHORT, MAX_TOPIC};
+use crate::parse::{MAX_LIST, MAX_PATH, MAX_SHORT};
+use crate::pattern::MAX_TOPIC;
 
 fn table<'a>(about: &str, keys: impl IntoIterator<Item = (&'a str, Value)>) -> Value {
     let properties: Map<_, _> = keys.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();

@@ -1,11 +1,13 @@
 //! What a component or core module imports and exports, read from its bytes: nothing is compiled, so it takes milliseconds.
 
 use wasmparser::{
-    BinaryReaderError, Chunk, ComponentAlias, ComponentExternalKind, ComponentOuterAliasKind, ComponentType,
-    ComponentTypeRef, InstanceTypeDeclaration, Parser, Payload,
+    Chunk, ComponentAlias, ComponentExternalKind, ComponentOuterAliasKind, ComponentType, ComponentTypeRef,
+    InstanceTypeDeclaration, Parser, Payload,
 };
 
 use crate::frozen::{self, FrozenRead};
+use crate::nesting::{self, InstanceSize};
+use crate::not_wasm::NotWasm;
 use crate::{legacy, prerelease};
 
 /// The names that a component imports and exports, with their versions: `wasi:io/poll@0.2.6`.
@@ -27,32 +29,6 @@ pub struct Surface {
     pub memory: u64,
     /// The variables and random bytes that it read while it was built.
     pub frozen: Vec<FrozenRead>,
-}
-
-/// Why bytes are neither a component nor a core module.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NotWasm {
-    /// They are machine code that was compiled before.
-    #[error("it is precompiled code, not WebAssembly")]
-    Precompiled,
-    /// They are something else, or damaged.
-    #[error("{0}")]
-    Corrupt(String),
-    /// They would take much more memory than they have bytes.
-    #[error("{0}")]
-    TooLarge(String),
-}
-
-impl NotWasm {
-    pub(crate) fn cut() -> Self {
-        Self::Corrupt("it ends too early".into())
-    }
-}
-
-impl From<BinaryReaderError> for NotWasm {
-    fn from(error: BinaryReaderError) -> Self {
-        Self::Corrupt(error.to_string())
-    }
 }
 
 /// Bytes that the names of a surface may take.
@@ -96,8 +72,9 @@ impl Surface {
             return Self::of_core(bytes);
         }
         let cut = NotWasm::cut;
-        let (mut surface, mut parser, mut rest, mut names) =
-            (crate::nesting::check(bytes)?, Parser::new(0), bytes, 0);
+        let InstanceSize { overhead, memory } = nesting::check(bytes)?;
+        let mut surface = Surface { overhead, memory, ..Surface::default() };
+        let (mut parser, mut rest, mut names) = (Parser::new(0), bytes, 0);
         // By the index that an import names: the functions of each type, if it is that of an instance.
         let mut types: Vec<Vec<String>> = Vec::new();
         let mut prerelease_types = Vec::new();
@@ -180,7 +157,8 @@ impl Surface {
     }
 
     fn of_core(bytes: &[u8]) -> Result<Self, NotWasm> {
-        let (mut surface, mut names) = (crate::nesting::check_core(bytes)?, 0);
+        let InstanceSize { overhead, memory } = nesting::check_core(bytes)?;
+        let (mut surface, mut names) = (Surface { core: true, overhead, memory, ..Surface::default() }, 0);
         for payload in Parser::new(0).parse_all(bytes) {
             match payload? {
                 Payload::ImportSection(section) => {

@@ -2,9 +2,8 @@
 
 use crate::deeds::Deeds;
 use crate::families::{Call, set, with_rows};
-use crate::flow::is_held_back;
 use crate::net::{Fate, Pair};
-use crate::node::{Asker, Life, Running};
+use crate::node::{Asker, Life, Running, is_held_back};
 use crate::oracle::TURNS;
 use crate::trace::fingerprint;
 use crate::what::What;

@@ -5,6 +5,7 @@
 //! 3. Confirmed batches reach every node, unless all the disks that were counted have lost them.
 //! 4. After the faults, every node gets as many copies as it has peers for.
 
+use crate::ledger::{Confirmed, Receipts};
 use crate::oracle::show;
 use crate::plan::Crash;
 use crate::world::World;
@@ -14,52 +15,6 @@ use numax_replica::{CoreConfig, Durability};
 use std::collections::{BTreeMap, BTreeSet};
 
 const TIMEOUT_MS: u64 = 5_000;
-
-/// What the simulator knows about receipts and confirmations.
-#[derive(Default)]
-pub(crate) struct Ledger {
-    /// By id: all batches that the wait stands for, and the copies that it needs.
-    waits: BTreeMap<u64, (VersionVector, usize)>,
-    last_wait: u64,
-    /// By link and receiver.
-    receipts: BTreeMap<(LinkId, usize), Receipts>,
-    /// By node and process: what a crashed copy of its disk contained when it was last opened.
-    disks: BTreeMap<(usize, u64), VersionVector>,
-    confirmed: Vec<Confirmed>,
-    /// Nodes that had a wait confirmed after the faults.
-    recovered: BTreeSet<usize>,
-}
-
-struct Receipts {
-    sender: usize,
-    life: u64,
-    /// What the sender's disk contained at its last receipt.
-    stored: VersionVector,
-}
-
-struct Confirmed {
-    batches: VersionVector,
-    /// The nodes that must still have them, each with the durability of its copy.
-    holders: BTreeMap<usize, Durability>,
-}
-
-impl Ledger {
-    /// A node's disk was replaced, or the node has left.
-    pub(crate) fn disk_lost(&mut self, node: usize) {
-        self.confirmed.iter_mut().for_each(|confirmed| confirmed.holders.retain(|holder, _| *holder != node));
-    }
-
-    pub(crate) fn crashed(&mut self, node: usize, how: Crash) {
-        let survives = |durability: Durability| match durability {
-            Durability::Fsync => true,
-            Durability::Interval(_) => how == Crash::Process,
-            Durability::None => false,
-        };
-        for confirmed in &mut self.confirmed {
-            confirmed.holders.retain(|holder, durability| *holder != node || survives(*durability));
-        }
-    }
-}
 
 impl World<'_> {
     /// A turn is durable on its node. Most turns wait for their own batch, and some for all that the node has, as editors do.

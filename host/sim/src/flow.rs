@@ -1,15 +1,11 @@
 //! Guests that obey flow control and publish messages, and the checks of the invariants `flow` and `messages`.
 
-use crate::node::Life;
+use crate::ledger::{Messages, Process, Published};
 use crate::world::World;
 use bytes::Bytes;
 use numax_cluster::Event;
 use numax_crdt::{Dot, NodeId};
 use numax_wire::MAX_PAYLOAD;
-use std::collections::{BTreeMap, BTreeSet};
-
-/// Batches that a writer may be ahead of a healthy peer. A real node counts bytes.
-const WINDOW: u64 = 2;
 
 /// Modules that publish on each node.
 const MODULES: u64 = 3;
@@ -17,37 +13,6 @@ const MODULES: u64 = 3;
 /// In half of the runs, this turn publishes enough large messages to fill a link's window and slow its module.
 const BURST_TURN: u64 = 20;
 const BURST_MESSAGES: usize = 45;
-
-/// A node and one of its processes.
-type Process = (usize, u64);
-
-/// Everything that was published and delivered.
-#[derive(Default)]
-pub(crate) struct Messages {
-    /// The topic of a message is its index here.
-    published: Vec<Published>,
-    /// The last delivered message, by receiver, publisher and module.
-    delivered: BTreeMap<(Process, Process, u64), usize>,
-    /// Publishers and receivers of messages that were published after the faults.
-    recovered: BTreeSet<(usize, usize)>,
-}
-
-struct Published {
-    by: Process,
-    node: NodeId,
-    module: u64,
-    payload: Bytes,
-    after_faults: bool,
-}
-
-/// Whether the protocol tells a node's modules to slow down.
-pub(crate) fn is_held_back(life: &Life) -> bool {
-    let written = life.store.core.last_written().map_or(0, |batch| batch.seq);
-    let allowances = life.cluster.slowest_peer().map(|peer| peer.allowances).unwrap_or_default();
-    allowances.iter().any(|(acknowledged, allowance)| *allowance == 0 && acknowledged + WINDOW <= written)
-        || life.cluster.lagging_peer().is_some()
-        || !life.cluster.backed_up_modules().is_empty()
-}
 
 impl World<'_> {
     /// Publishes the messages of a turn.

@@ -20,6 +20,7 @@ pub mod families;
 mod flow;
 mod hurt;
 mod inspect;
+mod ledger;
 mod look;
 pub mod members;
 pub mod model;

@@ -328,3 +328,17 @@ impl Node {
         self.must_repair = false;
     }
 }
+
+/// Batches that a writer may be ahead of a healthy peer. A real node counts bytes.
+const FLOW_WINDOW: u64 = 2;
+
+/// Whether the protocol tells a node's modules to slow down.
+pub(crate) fn is_held_back(life: &Life) -> bool {
+    let written = life.store.core.last_written().map_or(0, |batch| batch.seq);
+    let allowances = life.cluster.slowest_peer().map(|peer| peer.allowances).unwrap_or_default();
+    allowances
+        .iter()
+        .any(|(acknowledged, allowance)| *allowance == 0 && acknowledged + FLOW_WINDOW <= written)
+        || life.cluster.lagging_peer().is_some()
+        || !life.cluster.backed_up_modules().is_empty()
+}

@@ -1,9 +1,8 @@
 //! The loop: takes what happens next and lets it happen.
 
-use crate::copies::Ledger;
-use crate::flow::{Messages, is_held_back};
+use crate::ledger::{Ledger, Messages};
 use crate::net::Net;
-use crate::node::{Asker, Life, Node};
+use crate::node::{Asker, Life, Node, is_held_back};
 use crate::oracle::{Oracle, Survives};
 use crate::outcome::{Outcome, Stats};
 use crate::plan::{Crash, Plan};

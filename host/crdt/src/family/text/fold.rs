@@ -1,46 +1,13 @@
 //! Folds that are made apart from where updates are applied, and written later.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use bytes::Bytes;
 
-use super::{FOLD_BYTES, Gathered, HEAD, Head, gather, store};
+use super::{FOLD_BYTES, HEAD, Head, gather, store};
 use crate::{
     Key,
+    folds::Fold,
     rows::{ApplyError, Rows, RowsMut},
 };
-
-/// Texts that are noted as due. The others are at a later edit.
-const NOTED: usize = 1024;
-
-/// The folds of those who hold up all other writers.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Folds {
-    /// Bytes of the texts that they have folded themselves.
-    pub bytes: u64,
-    /// Folds that need not be made again.
-    pub ahead: BTreeMap<Key, Fold>,
-    /// Texts that they have left for somebody else to fold.
-    pub due: BTreeSet<Key>,
-}
-
-impl Folds {
-    pub(super) fn note(&mut self, key: &Key) {
-        if self.due.len() < NOTED && !self.due.contains(key) {
-            // A copy, so that it does not keep its batch in memory.
-            self.due.extend(Key::new(Bytes::copy_from_slice(key.as_bytes())));
-        }
-    }
-}
-
-/// A fold that was made while nobody waited for it. It is of use as long as the text's rows begin with those that it was made of.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Fold {
-    of: Gathered,
-    /// What those updates count in the head.
-    update_bytes: u64,
-    state: Vec<u8>,
-}
 
 impl Fold {
     /// Folds a text if that is due, perhaps with an update that has not been applied yet.

@@ -14,9 +14,11 @@ mod union;
 use bytes::Bytes;
 
 use super::{ENTRY, HEAD};
+pub use crate::folds::{Fold, Folds};
 use crate::{
     Key,
     codec::{CodecError, Reader, put_varint},
+    folds::Gathered,
     id::Dot,
     kind::{Kind, OpKind},
     limits::MAX_TEXT_UPDATE,
@@ -25,7 +27,7 @@ use crate::{
     rows::{ApplyError, RowError, Rows, RowsMut, damaged},
     text::State,
 };
-pub use fold::{Fold, Folds, due};
+pub use fold::due;
 pub use union::Union;
 
 const KIND: Kind = Kind::Doc;
@@ -197,13 +199,6 @@ fn store(rows: &mut dyn RowsMut, head: Head, bytes: &[u8]) -> Result<Head, Apply
         rows.delete(&update_key(update))?;
     }
     Ok(Head { first: head.next, parts, state_bytes: bytes.len() as u64, update_bytes: 0, ..head })
-}
-
-/// Rows of a text, as they are stored.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Gathered {
-    state: Vec<u8>,
-    updates: Vec<Bytes>,
 }
 
 /// The updates from `from` on, and the state if they begin after it.
