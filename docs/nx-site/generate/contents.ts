@@ -46,7 +46,7 @@ const CURRENT: Entry[] = [
   },
   {
     label: 'Upgrade and migrate',
-    items: ['guides/upgrading', 'guides/compatibility', 'guides/migration', 'guides/legacy', 'guides/older-apps', 'guides/other-hosts'],
+    items: ['guides/upgrading', 'guides/compatibility', 'guides/legacy', 'guides/other-hosts'],
   },
   { label: 'More guides', items: ['guides/*'] },
   {
@@ -64,7 +64,7 @@ const CURRENT: Entry[] = [
 
 export const OUTLINES: Record<string, Entry[]> = {
   [LATEST]: CURRENT,
-  [LEGACY]: [['', 'Overview'], 'guides/legacy', 'guides/older-apps', 'guides/migration'],
+  [LEGACY]: [['', 'Overview'], 'guides/legacy'],
 };
 
 /** The slugs that an outline names. */

@@ -47,7 +47,7 @@ test('a page that the outline does not name appears once in the sidebar', () => 
 
 test('each flag that the shell completes is documented', () => {
   // The help hides flags that remain only for older scripts.
-  const text = commandLine().map((page) => page.markdown).join('\n') + read('docs/guides/older-apps.md');
+  const text = commandLine().map((page) => page.markdown).join('\n') + read('docs/guides/legacy.md');
   const flags = new Set(numax(['completions', 'fish']).match(/(?<= -l )[\w-]+(?=.* -d ')/g));
   assert.ok(flags.size > 100);
   assert.deepEqual([...flags].filter((flag) => !text.includes(`--${flag}`)), []);

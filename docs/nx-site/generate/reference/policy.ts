@@ -4,7 +4,7 @@ import { blocks, code, prose, table } from '../markdown.ts';
 import { numax, read, type Page } from '../project.ts';
 import { fields, typeName, type Schema } from './schema.ts';
 
-/** docs/guides/older-apps.md describes these. */
+/** docs/guides/legacy.md describes these. */
 const OLDER_KEYS = ['db', 'crdt', 'net', 'config', 'events'];
 
 /** Drops the older keys, and describes keys such as `counters`, which only refer to the type `access`. */

@@ -114,8 +114,8 @@ fn families_have_one_name() {
     {
         read_below(&root.join(place), &mut files);
     }
-    // These pages list older functions beside what replaces them.
-    files.retain(|(path, _)| !path.ends_with("guides/legacy.md") && !path.ends_with("guides/older-apps.md"));
+    // This page lists older functions beside what replaces them.
+    files.retain(|(path, _)| !path.ends_with("guides/legacy.md"));
     assert!(files.len() > 50);
     let wrong =
         files.iter().filter_map(|(path, text)| Some((path, OLD.iter().find(|old| text.contains(**old))?)));

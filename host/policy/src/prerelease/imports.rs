@@ -4,7 +4,7 @@ use wasmparser::{ComponentDefinedType, ComponentType, InstanceTypeDeclaration};
 
 /// The warning for a component that uses it.
 pub const DEPRECATED: &str = "the component uses the deprecated pre-release API of commit 57b55d5; \
-                              docs/guides/older-apps.md lists the new names";
+                              docs/guides/legacy.md lists the new names";
 
 /// Whether an instance type declares the pre-release `error` or `crdt-kind`.
 pub(crate) fn is_type(instance: &ComponentType<'_>) -> bool {
