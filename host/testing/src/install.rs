@@ -6,7 +6,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-/// The program of a Go module at a version, built once for each target folder of Cargo; none, said on standard error, when
+/// The program of a Go module at a version, built once for each target folder of Cargo; none, reported as a skip, when
 /// this machine has no Go. Go verifies what it downloads against its checksum database.
 pub(crate) fn go_program(package: &str, version: &str) -> Option<PathBuf> {
     let name = package.rsplit('/').next().unwrap_or(package);
@@ -15,9 +15,7 @@ pub(crate) fn go_program(package: &str, version: &str) -> Option<PathBuf> {
     if program.is_file() {
         return Some(program);
     }
-    let known = Command::new("go").arg("version").stdout(Stdio::null()).stderr(Stdio::null()).status();
-    if !known.is_ok_and(|status| status.success()) {
-        eprintln!("skipped: {name} is built with Go, which is not on this machine");
+    if !crate::has_tool("go") {
         return None;
     }
     fs::create_dir_all(&tools).expect("a folder for tools");

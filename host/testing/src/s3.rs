@@ -43,7 +43,7 @@ impl S3Server {
     /// That user's secret.
     pub const SECRET_KEY: &'static str = "hush-hush-hush";
 
-    /// Starts one, without TLS; none when this machine cannot build it, which is said on standard error.
+    /// Starts one, without TLS; none when this machine cannot build it, which is reported as a skip.
     #[must_use]
     pub fn start() -> Option<Self> {
         Self::with(None)

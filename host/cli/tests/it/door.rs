@@ -294,7 +294,7 @@ fn the_datastore_of_another_user_is_said_to_be_that() {
                 .expect(1, &["d belongs to another user", "as that user"]);
         }
     } else {
-        eprintln!("SKIPPED: root cannot give up its rights here");
+        numax_testing::skip("root cannot drop its capabilities");
     }
     numax_os::owner::set_mode(&data, 0o700).unwrap();
 }

@@ -70,6 +70,7 @@ fn a_node_has_as_many_files_open_as_the_system_lets_it() {
     let mut command = Command::new("sh");
     let program = env!("CARGO_BIN_EXE_numax");
     command.current_dir(folder.path()).env("HOME", folder.path());
+    command.env("XDG_CACHE_HOME", numax_testing::cache_home());
     command.args(["-c", "ulimit -S -n 256 && exec \"$0\" run web.wasm --http 127.0.0.1:0", program]);
     let mut node = Running::of(folder.path(), "node", command);
     let address = node.line("listening on http://").rsplit("http://").next().unwrap().to_owned();

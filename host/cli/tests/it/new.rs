@@ -1,6 +1,7 @@
 //! `numax new`: every project that it makes builds, passes its own test and runs.
 
 use super::program::{Ended, Running, run_with};
+pub use numax_testing::has_tool as there;
 use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -17,16 +18,6 @@ pub fn numax(folder: &Path, line: &str) -> Ended {
     let home = home();
     let home: Vec<_> = home.iter().map(|(name, value)| (*name, value.as_str())).collect();
     run_with(folder, &line.split(' ').collect::<Vec<_>>(), &home)
-}
-
-/// Whether a program is on this machine; says so when it is not.
-pub fn there(program: &str) -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let found = std::env::split_paths(&path).any(|folder| folder.join(program).is_file());
-    if !found {
-        eprintln!("SKIPPED: {program} is not in PATH");
-    }
-    found
 }
 
 /// The answer to a request, head and body.

@@ -4,13 +4,14 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-/// The program in a folder of its own, with nothing of the user's around it.
+/// The program in a folder of its own, with nothing of the user's around it but the cache that all tests share.
 pub fn numax(folder: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_numax"));
     command
         .current_dir(folder)
         .env_clear()
         .env("HOME", folder)
+        .env("XDG_CACHE_HOME", numax_testing::cache_home())
         .env("PATH", std::env::var_os("PATH").unwrap_or_default())
         .stdin(Stdio::null());
     command

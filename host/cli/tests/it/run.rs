@@ -1,7 +1,7 @@
 //! `numax run` without guests: bad input, datastores, shutdown.
 
 use super::policy::EMPTY;
-use super::program::{Running, run};
+use super::program::{Running, run, run_with};
 use std::fs;
 use std::io::Write;
 use std::path::Path;
@@ -208,7 +208,8 @@ fn what_loaded_code_keeps_is_measured_against_the_node() {
         String::from_iter((0..14).map(twice))
     );
     module(folder.path(), &wat::parse_str(text).unwrap());
-    let with = |memory| run(folder.path(), &["run", "app.wasm", "--max-memory", memory]);
+    let empty_cache = [("XDG_CACHE_HOME", folder.path().to_str().unwrap())];
+    let with = |memory| run_with(folder.path(), &["run", "app.wasm", "--max-memory", memory], &empty_cache);
     with("128MiB").expect(1, &["its loaded code keeps", "guests.max_memory"]);
     with("2GiB").expect(0, &[]);
     // Now from the cache.

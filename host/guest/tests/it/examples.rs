@@ -3,6 +3,7 @@
 use crate::wit::repository;
 use numax_guest::{BuildOptions, BuildOutput, build};
 use numax_policy::Handler;
+pub use numax_testing::has_tool as there;
 use std::fs;
 use std::path::Path;
 
@@ -79,14 +80,4 @@ fn the_soak_guest_builds() {
     let built = build(&repository().join("sdk-go/tests/soak"), BuildOptions { out, ..Default::default() });
     let built = built.unwrap_or_else(|e| panic!("{e}"));
     assert_eq!(crate::surface(&built.wasm).handlers(), [Handler::Run]);
-}
-
-/// Whether a language's tool is on this machine; says so when it is not.
-pub fn there(tool: &'static str) -> bool {
-    let found =
-        std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).any(|d| d.join(tool).is_file());
-    if !found {
-        eprintln!("skipped: {tool} is not in PATH");
-    }
-    found
 }

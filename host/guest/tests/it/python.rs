@@ -1,18 +1,14 @@
 //! Python guests, built with the real tools.
 
 use crate::surface;
-use numax_guest::{BuildError, BuildOptions, Progress, build, tools};
+use numax_guest::{BuildError, BuildOptions, Progress, build};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-/// Whether Python is here; says so if not.
+/// Whether Python is installed. Reports a skip if it is not.
 fn python() -> bool {
-    let here = tools::PYTHON.find().is_ok();
-    if !here {
-        eprintln!("SKIPPED: python3 is not in PATH");
-    }
-    here
+    numax_testing::has_tool("python3")
 }
 
 fn repository() -> PathBuf {

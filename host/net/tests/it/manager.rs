@@ -352,7 +352,7 @@ async fn a_name_without_address_and_an_address_without_node_are_reported() {
 async fn address_families_do_not_get_in_each_others_way(cluster: Cluster) {
     let v6 = NetConfig { listen: Some("[::1]:0".parse::<SocketAddr>().unwrap()), ..cluster.config("v6") };
     if std::net::UdpSocket::bind("[::1]:0").is_err() {
-        return; // a machine without IPv6
+        return numax_testing::skip("this machine has no IPv6");
     }
     let mut v6 = Node::start(v6);
     let mut v4 = cluster.start("v4");

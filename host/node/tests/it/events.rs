@@ -13,7 +13,7 @@ use numax_runtime::{
     Runtime,
 };
 
-use crate::built::{built, cache};
+use crate::built::built;
 use crate::world::{Running, World};
 
 const POLICY: &str = r#"
@@ -63,7 +63,7 @@ async fn believes(node: &Running, other: NodeId, what: impl Fn(&PeerView) -> boo
 #[tokio::test(flavor = "multi_thread")]
 async fn timers_messages_and_members_reach_a_module_that_runs_on_two_of_five_nodes() {
     let engine =
-        Engine::new(EngineConfig { cache_dir: Some(cache().join("code")), ..EngineConfig::default() })
+        Engine::new(EngineConfig { cache_dir: Some(numax_testing::code_cache()), ..EngineConfig::default() })
             .unwrap();
     let options =
         ModuleOptions { env: vec![("CRON".into(), "* * * * *".into())], ..ModuleOptions::default() };

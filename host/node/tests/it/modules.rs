@@ -12,7 +12,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
 
-use crate::built::{built, cache};
+use crate::built::built;
 use crate::world::Running;
 
 /// A node with its modules, and a folder for their policies.
@@ -34,7 +34,7 @@ impl Site {
         // Guests are asked before the bodies of their requests are there.
         let flags = [("--http", "127.0.0.1:0"), ("--http-first-body", "0B")];
         let node = Running::start(&folder.path().join("data"), &[], &flags).await.unwrap();
-        let modules = Modules::new(&node.node, &node.config, Some(cache().join("code")));
+        let modules = Modules::new(&node.node, &node.config, Some(numax_testing::code_cache()));
         Self { folder, node, modules }
     }
 

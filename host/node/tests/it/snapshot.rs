@@ -81,8 +81,7 @@ async fn a_new_node_joins_from_a_folder_and_catches_up_from_there() {
 #[cfg(feature = "object-store")]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_node_joins_from_a_bucket_and_catches_up_from_there() {
-    let started = tokio::task::spawn_blocking(numax_testing::S3Server::start).await.unwrap();
-    let Some(server) = started else { return };
+    let Some(server) = numax_testing::S3Server::start() else { return };
     let aws = numax_testing::S3Server::variables().into_iter().collect();
     join_from(&server.url("nodes/a"), aws).await;
 }

@@ -289,7 +289,7 @@ fn once(config: &ReplicaConfig) -> Option<numax_crdt::Origin> {
 #[test]
 fn who_ends_in_order_leaves_the_next_process_the_name_and_nobody_takes_it_twice() {
     if !std::path::Path::new("/dev/shm").is_dir() {
-        return;
+        return numax_testing::skip("this machine has no /dev/shm");
     }
     // No other test has this node.
     let node = NodeId(std::array::from_fn(|at| std::process::id().to_le_bytes()[at % 4] ^ at as u8));

@@ -5,7 +5,6 @@ use crate::built;
 use crate::client::{get, post};
 use crate::node::{Node, OPEN, engine_with, policy};
 use crate::server::serve_on;
-use numax_guest::tools::{self, Tool};
 use numax_guest::{BuildOptions, build};
 use numax_runtime::{Module, ModuleOptions};
 use serde_json::Value;
@@ -69,9 +68,8 @@ fn entries(code: &Path) -> BTreeMap<String, u64> {
     code.map(|file| (file.file_name().into_string().unwrap(), file.metadata().unwrap().len())).collect()
 }
 
-async fn share(file: &str, tool: Tool, sources: [&str; 2]) {
-    if tool.find().is_err() {
-        eprintln!("skipped: {} is not in PATH", tool.name);
+async fn share(file: &str, tool: &str, sources: [&str; 2]) {
+    if !numax_testing::has_tool(tool) {
         return;
     }
     let dir = built::cache().join("engines").join(file);
@@ -124,10 +122,10 @@ async fn share(file: &str, tool: Tool, sources: [&str; 2]) {
 
 #[tokio::test]
 async fn modules_in_javascript_share_their_engine_and_no_memory() {
-    share("main.js", tools::NODE, JS).await;
+    share("main.js", "node", JS).await;
 }
 
 #[tokio::test]
 async fn modules_in_python_share_their_engine_and_no_memory() {
-    share("app.py", tools::PYTHON, PYTHON).await;
+    share("app.py", "python3", PYTHON).await;
 }

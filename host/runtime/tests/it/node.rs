@@ -1,6 +1,5 @@
 //! A node of one: the real replica on a disk in memory, the runtime over it, and the batches that come of it.
 
-use crate::built;
 use crate::guests::Guest;
 use crate::held::{Held, Hold};
 use crate::logs;
@@ -60,7 +59,7 @@ pub fn new_engine(max_instances: u32) -> Engine {
 
 /// An engine with settings changed.
 pub fn engine_with(change: impl FnOnce(&mut EngineConfig)) -> Engine {
-    let cache_dir = Some(built::cache().join("code"));
+    let cache_dir = Some(numax_testing::code_cache());
     // However full the disk of this machine is.
     let mut config = EngineConfig { cache_dir, disk_reserve: Some(0), ..EngineConfig::default() };
     change(&mut config);

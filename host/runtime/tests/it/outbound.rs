@@ -332,7 +332,7 @@ async fn a_server_that_does_not_read_keeps_no_lock() {
 #[tokio::test]
 async fn a_closed_connection_keeps_its_room_while_the_system_holds_its_bytes() {
     if !std::path::Path::new("/proc/net/netlink").exists() {
-        return eprintln!("skipped: this system does not tell of closed connections");
+        return numax_testing::skip("this kernel has no netlink");
     }
     let (node, deaf) = (Node::new(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
     socket2::SockRef::from(&deaf).set_recv_buffer_size(1).unwrap();

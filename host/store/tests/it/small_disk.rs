@@ -31,7 +31,7 @@ impl SmallDisk {
         let ext4 =
             runs("mkfs.ext4", &["-q", "-F", "-m", "0", image]) && runs("mount", &["-o", "loop", image, at]);
         if !ext4 && !runs("mount", &["-t", "tmpfs", "-o", &format!("size={mib}m"), "tmpfs", at]) {
-            eprintln!("SKIPPED: a small file system cannot be mounted here (needs root)");
+            numax_testing::skip("no permission to mount a file system");
             return None;
         }
         Some(Self { root, _dir: dir })

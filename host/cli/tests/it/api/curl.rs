@@ -9,8 +9,8 @@ use crate::program::Ended;
 
 #[test]
 fn curl_takes_an_empty_node_to_a_serving_peered_and_backed_up_one() {
-    if Command::new("curl").arg("--version").output().is_err() {
-        return eprintln!("SKIPPED: curl is not installed");
+    if !numax_testing::has_tool("curl") {
+        return;
     }
     let site = Site::new();
     let curl = |url: String, flags: &str| {

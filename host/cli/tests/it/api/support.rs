@@ -13,7 +13,7 @@ use crate::program::{Ended, Running, run_with};
 
 pub const TOKEN: &str = "admin-token-for-tests";
 
-/// A working directory with a token file. Its nodes share one cache of compiled code.
+/// A working directory with a token file.
 pub struct Site(tempfile::TempDir);
 
 impl Site {

@@ -145,7 +145,7 @@ impl Site {
 fn engine() -> Engine {
     static ENGINE: OnceLock<Engine> = OnceLock::new();
     let new = || {
-        let cache_dir = Some(built::cache().join("code"));
+        let cache_dir = Some(numax_testing::code_cache());
         Engine::new(EngineConfig { cache_dir, max_instances: 50, ..EngineConfig::default() }).unwrap()
     };
     ENGINE.get_or_init(new).clone()

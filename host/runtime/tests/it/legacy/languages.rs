@@ -148,6 +148,6 @@ fn a_guest_in_rust_gets_the_same_answers() {
 fn a_guest_in_c_gets_the_same_answers() {
     match ["clang", "wasm-ld"].map(|program| Command::new(program).arg("--version").output()) {
         [Ok(_), Ok(_)] => all_scripts(c),
-        _ => eprintln!("skipped: there is no clang with wasm-ld"),
+        _ => numax_testing::skip("it needs clang and wasm-ld"),
     }
 }
