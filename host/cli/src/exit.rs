@@ -76,7 +76,7 @@ impl Failure {
 
     /// A command ended so.
     pub(crate) fn exit(name: &str, code: i32) -> Self {
-        Self::new(GUEST, format!("{name} ended with exit code {code}"))
+        Self::new(GUEST, format!("{name} exited with code {code}"))
     }
 
     /// Why a module does not run.

@@ -87,7 +87,7 @@ impl DataArgs {
             None => {
                 load(&inputs(None, BTreeMap::new())).map(|config| config.datastore.value).map_err(|error| {
                     eprintln!(
-                        "the configuration does not tell where the datastore is; mend it, or give --data"
+                        "cannot find the datastore because the configuration is not valid; fix it, or pass --data"
                     );
                     failure(error)
                 })

@@ -22,7 +22,7 @@ pub enum CodecError {
         what: &'static str,
     },
     /// Bytes follow after the end.
-    #[error("{count} bytes follow after the end")]
+    #[error("{count} unexpected bytes follow the end")]
     Trailing {
         /// How many.
         count: usize,

@@ -45,7 +45,9 @@ impl fmt::Debug for NodeId {
 
 /// A text that is not a node id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("a node id is 64 hexadecimal digits, this is {text:?}; `numax id` prints the id of a node")]
+#[error(
+    "{text:?} is not a node id, which has 64 hexadecimal digits; `numax ca show DATASTORE` prints a node's id"
+)]
 pub struct ParseNodeIdError {
     /// The text that was given, cut to 80 characters.
     pub text: String,

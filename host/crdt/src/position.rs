@@ -246,7 +246,7 @@ impl fmt::Debug for Position {
 
 /// A text that is no element's id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("an element's id is what the list gave when the element was inserted, this is {text:?}")]
+#[error("{text:?} is not the id of a list element; use an id that the list returned")]
 pub struct ParsePositionError {
     /// The text that was given, cut to 80 characters.
     pub text: String,

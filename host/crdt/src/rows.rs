@@ -154,7 +154,7 @@ pub enum RowError {
     Miss,
     /// A row names an origin that was never given out.
     #[error(
-        "a row names origin number {0}, which is in no table; the datastore is damaged, restore it from a snapshot"
+        "a row refers to the unknown origin number {0}; the datastore is damaged, so restore it from a snapshot"
     )]
     UnknownOrigin(u32),
     /// Storage failed; the text says how.
@@ -169,9 +169,7 @@ pub enum ApplyError {
     #[error(transparent)]
     Row(#[from] RowError),
     /// A stored row is not what its family writes.
-    #[error(
-        "a row of the family {kind} is damaged ({source}); stop the node: `numax repair` rebuilds the rows from the log, or says what else helps"
-    )]
+    #[error("a row of the family {kind} is damaged ({source}); stop the node and run `numax repair`")]
     Damaged {
         /// The family.
         kind: Kind,

@@ -100,7 +100,7 @@ pub fn hkdf(hash: &str, secret: &[u8], salt: &[u8], info: &[u8], length: u32) ->
         .extract(secret)
         .expand(&[info], Length(output.len()))
         .and_then(|key| key.fill(&mut output))
-        .map_err(|_| Invalid::new("HKDF cannot derive so many bytes"))?;
+        .map_err(|_| Invalid::new("the requested length exceeds what HKDF can derive"))?;
     Ok(output)
 }
 

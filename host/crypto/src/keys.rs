@@ -28,7 +28,7 @@ impl Kind {
             (_, Some(p256::NistP256::OID)) => Ok(Self::Nist(&p256::NistP256)),
             (_, Some(p384::NistP384::OID)) => Ok(Self::Nist(&p384::NistP384)),
             (_, Some(p521::NistP521::OID)) => Ok(Self::Nist(&p521::NistP521)),
-            _ => Err(Invalid::key("it is none of RSA, P-256, P-384, P-521, Ed25519 and X25519")),
+            _ => Err(Invalid::key("its algorithm is not RSA, P-256, P-384, P-521, Ed25519 or X25519")),
         }
     }
 }

@@ -173,7 +173,7 @@ impl CodeCache {
         let _ = File::open(&path).ok()?.set_modified(SystemTime::now());
         let found = self.read(engine, &path);
         if let Err(e) = &found {
-            tracing::warn!(entry = %path.display(), error = %format!("{e:#}"), "compiled code is damaged; compiling again");
+            tracing::warn!(entry = %path.display(), error = %format!("{e:#}"), "the cached compiled code is damaged; compiling the module again");
         }
         found.ok()
     }
@@ -257,8 +257,10 @@ fn make_room(dir: &Path, new: u64, free: u64) -> std::io::Result<()> {
     let mut bytes: u64 = entries.iter().map(|(_, bytes, _)| bytes).sum();
     let max = MAX_BYTES.min(free.saturating_add(bytes) / PARTS_OF_DISK);
     if new > max {
-        let why =
-            format!("{} MiB are more than an eighth of what is free on its disk", new.div_ceil(1 << 20));
+        let why = format!(
+            "{} MiB is more than an eighth of the free space on the cache's disk",
+            new.div_ceil(1 << 20)
+        );
         return Err(std::io::Error::new(std::io::ErrorKind::StorageFull, why));
     }
     for (_, size, path) in entries {
@@ -279,7 +281,7 @@ fn check_private(dir: &Path) -> Result<(), CacheError> {
     let meta = std::fs::symlink_metadata(dir).map_err(io)?;
     let bad = |why| Err(CacheError::Unsafe { dir: dir.to_owned(), why });
     if !meta.is_dir() {
-        return bad("is not a folder (a link is not taken either)");
+        return bad("is not a folder (a symbolic link is not accepted)");
     }
     if !owner::is_own(&meta) {
         return bad("belongs to another user");

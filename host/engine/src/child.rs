@@ -60,7 +60,7 @@ fn compile_input(memory: u64, cache: Option<&Path>) -> wasmtime::Result<()> {
     let is_large = bytes > MAX_UNCACHED || peak.load(Ordering::Relaxed) > MAX_UNCACHED_PEAK;
     if let Some(folder) = cache.filter(|_| is_large && !engine.cache.iter().all(has_it)) {
         wasmtime::bail!(
-            "its code of {} MiB exceeds the configured maximum, an eighth of what is free for {}; make room there",
+            "its code of {} MiB exceeds the configured maximum, an eighth of the free disk space for {}; free some space there",
             bytes >> 20,
             folder.display()
         );

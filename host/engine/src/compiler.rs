@@ -85,7 +85,7 @@ impl Compiler {
                     continue;
                 }
                 Outcome::NotRun(error) => {
-                    tracing::warn!(%error, "no process of its own compiles the module, so that has no limits");
+                    tracing::warn!(%error, "cannot start the compiler process; compiling without resource limits");
                     return Ok(());
                 }
             };
@@ -101,8 +101,8 @@ impl Compiler {
             Some(TOO_MUCH) => {
                 format!("{EXCEEDS} of {} MiB and {} minutes", self.memory >> 20, TIME.as_secs() / 60)
             }
-            None => format!("{EXCEEDS}: the system has ended the compiler, most likely for want of memory"),
-            Some(code) if said.is_empty() => format!("the compiler has failed with status {code}"),
+            None => format!("{EXCEEDS}: the system killed the compiler, probably because memory ran out"),
+            Some(code) if said.is_empty() => format!("the compiler failed with status {code}"),
             Some(_) => said.trim_end().replace(char::is_control, " "),
         }
     }

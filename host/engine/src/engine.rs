@@ -59,7 +59,7 @@ impl WasmEngine {
             Ok((wasmtime::Engine::new(&settings)?, config.max_memory, format!("on-demand instances{why}")))
         };
         if config.deterministic {
-            return on_demand(pool::deterministic(), " that count instructions, for a run that repeats");
+            return on_demand(pool::deterministic(), " that count instructions, for a deterministic run");
         }
         if config.allocation == Allocation::OnDemand {
             return on_demand(pool::base(), ", as configured");
@@ -70,7 +70,7 @@ impl WasmEngine {
         let (pooled, left) = pool::pooled(config.max_instances, config.max_memory);
         match wasmtime::Engine::new(&pooled) {
             Ok(engine) => Ok((engine, left, pool::pooled_report(config.max_instances))),
-            Err(error) => on_demand(pool::base(), &format!(": the pool could not be made ({error:#})")),
+            Err(error) => on_demand(pool::base(), &format!(": cannot create the pool ({error:#})")),
         }
     }
 

@@ -112,7 +112,7 @@ pub(crate) fn pooled_report(instances: u32) -> String {
     let reset = if can_scan_pagemap() {
         "with fast reset"
     } else {
-        "no pagemap scan on this kernel, so resetting an instance costs more"
+        "slower reset, because this kernel has no pagemap scan"
     };
     format!("pooled instances: {instances} slots, {reset}")
 }
@@ -123,7 +123,7 @@ pub(crate) fn address_space(instances: u32) -> Result<(), String> {
     let bytes = SLOT.saturating_mul(u64::from(instances)).saturating_mul(2);
     match numax_os::process::address_limit() {
         Some(limit) if limit < bytes => Err(format!(
-            "pooled ones want {} GiB of address space and the limit is {}; lift `ulimit -v` for them",
+            "pooled instances need {} GiB of address space, but the limit is {}; raise `ulimit -v` to use them",
             bytes >> 30,
             limit >> 30
         )),

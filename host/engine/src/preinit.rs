@@ -102,7 +102,7 @@ impl WasmEngine {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         match runtime.block_on(async { tokio::time::timeout(job.limit, calls).await }) {
             Ok(memory) => memory,
-            Err(_) => bail!("the module's top level has not ended after {:?}", job.limit),
+            Err(_) => bail!("the module's top-level code did not finish within {:?}", job.limit),
         }
     }
 }

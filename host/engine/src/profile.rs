@@ -36,7 +36,7 @@ impl Profiles {
             engines.clone(),
         ) {
             Ok(profiler) => drop(self.modules().insert(module.to_owned(), (profiler, 0))),
-            Err(error) => tracing::warn!(module, %error, "the module is not profiled"),
+            Err(error) => tracing::warn!(module, %error, "cannot profile the module"),
         }
     }
 

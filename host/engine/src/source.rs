@@ -11,7 +11,7 @@ pub fn read_module(path: &Path) -> io::Result<Vec<u8>> {
     let most = (numax_os::memory::available() / 8).clamp(64 << 20, 256 << 20);
     if path.metadata().is_ok_and(|file| file.len() > most) {
         let why = format!(
-            "a module may have at most {} MiB here: an eighth of the machine's memory, within 64 to 256",
+            "the module exceeds the size limit of {} MiB, which is an eighth of this machine's memory (at least 64, at most 256)",
             most >> 20
         );
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
@@ -49,7 +49,7 @@ impl Source {
         if let Some(path) = self.file.as_ref().filter(|_| self.bytes.is_empty()) {
             let same = read_module(path).and_then(|bytes| match blake3::hash(&bytes) == self.hash {
                 true => Ok(bytes),
-                false => Err(io::Error::other("it has changed while it was loaded")),
+                false => Err(io::Error::other("the file changed while it was being loaded; try again")),
             });
             self.bytes = same.map_err(|source| Gone { path: path.clone(), source })?;
         }

@@ -100,7 +100,7 @@ impl<'p> BuildCtx<'p> {
         let file =
             File::options().append(true).create(true).open(path).map_err(BuildError::io("create", path))?;
         if file.try_lock().is_err() {
-            self.step("wait for another build, such as the first one that `numax new` began");
+            self.step("wait for another build, such as the first one that `numax new` started");
             file.lock().map_err(BuildError::io("lock", path))?;
         }
         Ok(Lock { _file: file })

@@ -18,8 +18,8 @@ pub enum BuildError {
     },
     /// A folder is to become a project, and its name cannot be a module's.
     #[error(
-        "`{name}` cannot be the name of a module: that has small letters, digits and single `-` between them, and begins with a \
-         letter. Take for example {better}"
+        "`{name}` is not a valid module name: use lowercase letters, digits and single `-` between them, starting \
+         with a letter. For example: {better}"
     )]
     Name {
         /// What it is called.
@@ -28,13 +28,13 @@ pub enum BuildError {
         better: String,
     },
     /// A folder is to become a project, and nobody said in which language.
-    #[error("name the language: --lang with one of {langs}")]
+    #[error("choose a language: pass --lang with one of {langs}")]
     NoLanguage {
         /// Those that there are.
         langs: String,
     },
     /// A folder is to become a project in one language, and holds one in another.
-    #[error("{} holds a project in {there}: leave out --lang to complete it, or take another folder", dir.display())]
+    #[error("{} already holds a project in {there}: omit --lang to add its missing files, or choose another folder", dir.display())]
     OtherLanguage {
         /// The folder.
         dir: PathBuf,
@@ -89,7 +89,7 @@ pub enum BuildError {
     },
     /// The module's top level failed, and its interpreter said this.
     #[error(
-        "{0}\n\nCode outside of functions runs while the module is built; what it raises ends the build."
+        "{0}\n\nCode outside of functions runs while the module is built. An exception there fails the build."
     )]
     TopLevel(String),
     /// No node could run what the tools made.

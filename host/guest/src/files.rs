@@ -43,14 +43,16 @@ fn update(project: &Project, wasm: &Path) -> Result<Option<(PathBuf, Outcome)>, 
         Err(BuildError::Manifest { file, detail: format!("[http] files names {}, {why}", folder.display()) })
     };
     if !from.is_dir() {
-        return wrong("and there is no such folder in the project");
+        return wrong("but the project has no such folder");
     }
     let real = |path: &Path| path.canonicalize().map_err(BuildError::io("read", path));
     let root = real(&from)?;
     match root.strip_prefix(real(&project.dir)?) {
         Ok(inside) if !inside.iter().any(is_private) && !real(wasm)?.starts_with(&root) => {}
-        Ok(_) => return wrong("which is hidden or holds what is built: everybody could read that"),
-        Err(_) => return wrong("which is a link out of the project: copy the files into it"),
+        Ok(_) => return wrong("which is hidden or holds build output, and would become public"),
+        Err(_) => {
+            return wrong("which is a symbolic link out of the project: copy the files into the project");
+        }
     }
     if to.canonicalize().is_ok_and(|to| to == root) {
         return Ok(Some((from, Outcome::default())));
@@ -142,9 +144,9 @@ mod tests {
         assert_eq!(fs::read_to_string(served.join("index.html")).unwrap(), "older");
 
         fs::remove_dir_all(&public).unwrap();
-        assert!(publish().unwrap_err().to_string().contains("there is no such folder"));
+        assert!(publish().unwrap_err().to_string().contains("has no such folder"));
         fs::create_dir(project.join(".numax")).unwrap();
-        for (to, why) in [("..", "a link out"), ("dist", "what is built"), (".numax", "hidden")] {
+        for (to, why) in [("..", "link out"), ("dist", "build output"), (".numax", "hidden")] {
             symlink(to, &public).unwrap();
             assert!(publish().unwrap_err().to_string().contains(why), "{to}");
             fs::remove_file(&public).unwrap();

@@ -56,7 +56,7 @@ pub(crate) fn unasked(project: &Project, wasm: &Path) -> Vec<String> {
     if in_project(&project.dir, &project.name).iter().all(|it| it.is_file() && *it != path) {
         let name = &project.name;
         return vec![format!(
-            "warning: policy.toml does not count while there is {name}.policy.toml; remove one"
+            "warning: policy.toml is ignored because {name}.policy.toml exists; remove one"
         )];
     }
     let made = own(project, wasm).is_none() && fs::read_to_string(&path).is_ok_and(|text| is_as_built(&text));
@@ -66,7 +66,7 @@ pub(crate) fn unasked(project: &Project, wasm: &Path) -> Vec<String> {
     let mut lines = vec![format!("note: the project has no policy.toml, so the module is granted {what}")];
     lines.extend(grants.iter().map(|grant| format!("    {grant}")));
     let shown = path.strip_prefix(&project.dir).unwrap_or(&path).display();
-    lines.push(format!("  To decide yourself, copy {shown} to policy.toml and edit that."));
+    lines.push(format!("  To choose the grants yourself, copy {shown} to policy.toml and edit it."));
     lines
 }
 
@@ -139,6 +139,6 @@ mod tests {
         let beside = ensure(&project(dir.path()), &dir.path().join("target/app.wasm")).unwrap();
         assert!(fs::read_to_string(beside).unwrap().ends_with("# special\n"));
         let said = unasked(&project(dir.path()), &dir.path().join("target/app.wasm"));
-        assert!(said.concat().contains("policy.toml does not count"), "{said:?}");
+        assert!(said.concat().contains("policy.toml is ignored"), "{said:?}");
     }
 }

@@ -23,7 +23,7 @@ pub struct Tool {
 }
 
 const GET_RUST: &str =
-    "Install Rust with rustup: https://rustup.rs. An old one is renewed by `rustup update`.";
+    "Install Rust with rustup: https://rustup.rs. To update an old version, run `rustup update`.";
 
 /// Rust's compiler. The SDK is written for this version.
 pub const RUSTC: Tool = Tool {

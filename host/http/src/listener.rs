@@ -97,12 +97,13 @@ impl Listener {
 fn warn_about_kernel_limits(socket_memory: usize) {
     if let Some(setting) = numax_os::tcp::memory_setting_for(socket_memory) {
         tracing::warn!(
-            "clients can fill the system's memory for TCP, and then uploads crawl; run: sysctl net.ipv4.tcp_mem='{setting}'"
+            "clients can exhaust the system's TCP memory, which slows all uploads; run: sysctl net.ipv4.tcp_mem='{setting}'"
         );
     }
     if let Some(size) = numax_os::flows::tracked().and_then(|table| table.small_size()) {
         tracing::warn!(
-            "the system's firewall tracks only {size} connections, which one client can use up, and then nobody can connect; see \"Behind a firewall\" in docs/guides/http.md"
+            "the system's firewall tracks only {size} connections, so one client can block all others; see \
+             \"Behind a firewall\" in docs/guides/http.md"
         );
     }
 }

@@ -66,7 +66,7 @@ impl Server {
                 tokio::spawn(certificate.renew());
             }
             if let Some(Err(error)) = stop.run_until_cancelled(accept(listener, &inboxes)).await {
-                tracing::error!(%error, "HTTP accepts no more connections");
+                tracing::error!(%error, "the HTTP listener has stopped accepting connections");
             }
         };
         spawn_thread("numax-http".to_owned(), accepting).await.map_err(StartError::Thread)?;
@@ -164,7 +164,7 @@ async fn work<H: Handler>(
     if tokio::time::timeout(shared.config.drain, drained).await.is_err() {
         tracing::warn!(
             connections = tasks.len(),
-            "requests did not end in time and are cut off; their open turns are rolled back"
+            "requests did not finish within the shutdown timeout and were aborted; their open turns are rolled back"
         );
     }
 }

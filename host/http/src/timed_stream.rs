@@ -113,7 +113,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for TimedStream<S> {
         if flushed.is_ready() {
             self.socket.connection().flushed();
             if self.socket.connection().owes_response() && self.half_closed.is_none() && self.has_left(cx) {
-                return Poll::Ready(Err(Error::new(ErrorKind::ConnectionAborted, "the client has left")));
+                return Poll::Ready(Err(Error::new(ErrorKind::ConnectionAborted, "the client disconnected")));
             }
         }
         self.timed(cx, flushed.map_ok(|()| 0)).map_ok(drop)

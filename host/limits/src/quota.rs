@@ -94,22 +94,25 @@ impl Quota {
         match self {
             Quota::Ops | Quota::Bytes => Some("writes were refused; see [quotas] in the module's policy"),
             Quota::Storage => Some(
-                "writes were refused: the module stores its storage_max_mb, or its share of the datastore's disk",
+                "writes were refused: the module has reached its storage_max_mb, or its share of the datastore's disk",
             ),
             Quota::Window => Some(
-                "the module writes more than a peer or its link takes, so its commits or messages wait; see network.flow_control",
+                "the module writes faster than a peer or its link can receive, so its commits or messages wait; see network.flow_control",
             ),
             Quota::Sent => Some(
                 "the module's requests and sockets wait to send; if the uplink has spare capacity, raise bytes_sent_per_sec under [quotas] in its policy",
             ),
-            Quota::Log => Some("the module logs too much; the rest is dropped"),
-            Quota::Changes => Some("it was too slow for the changes and is told of every value"),
+            Quota::Log => Some("the module logs too much; further lines are dropped"),
+            Quota::Changes => {
+                Some("its change handler fell behind, so it receives every watched value again")
+            }
             Quota::Open => Some(
                 "the module has its share of sockets and files open; see guests.max_open, guests.max_memory, its guarantee_percent and its share_percent",
             ),
             Quota::Disk => Some(
-                "a folder's disk is nearly full, or is the datastore's, of which files may take half of what would be free without them, \
-                 or the module has its share of that, removed files that it keeps open included; make room, or see guests.disk_reserve and its share_percent",
+                "a folder's disk is nearly full, or the module has used its share of it. On the datastore's disk, \
+                 files may use half of the space that would otherwise be free. Deleted files count while they \
+                 are open. Free some space, or see guests.disk_reserve and the module's share_percent",
             ),
             _ => None,
         }

@@ -68,10 +68,10 @@ pub enum Closed {
         reason: String,
     },
     /// Nothing was heard from the peer for the idle time.
-    #[error("nothing was heard from the peer for too long")]
+    #[error("the peer timed out")]
     TimedOut,
     /// The line or the other side failed.
-    #[error("the connection broke: {0}")]
+    #[error("the connection failed: {0}")]
     Broken(String),
 }
 

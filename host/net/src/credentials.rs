@@ -188,10 +188,10 @@ impl Credentials {
         };
         let authority_info = ca::inspect_text(authority, authority_path)?;
         if !authority_info.is_authority {
-            return Err(bad_authority("it is not an authority's".into()));
+            return Err(bad_authority("it is not the certificate of an authority".into()));
         }
         if authority_info.valid_for().is_none() {
-            return Err(bad_authority(format!("the authority has expired on {}", authority_info.expires)));
+            return Err(bad_authority(format!("the authority expired on {}", authority_info.expires)));
         }
         let mut roots = RootCertStore::empty();
         roots.add(root.clone()).map_err(|e| bad_authority(e.to_string()))?;

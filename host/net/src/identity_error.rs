@@ -34,8 +34,8 @@ pub enum IdentityError {
     },
     /// A key file that holds no usable key.
     #[error(
-        "{} holds no ECDSA P-256 key in PEM ({detail}): restore the file from a backup. If the key is lost, the node needs a \
-         new datastore: restore a snapshot into it, or let its peers fill it",
+        "{} holds no ECDSA P-256 key in PEM ({detail}): restore the file from a backup. If the key is lost, give \
+         the node a new datastore, and restore a snapshot into it or let it sync from its peers",
         path.display()
     )]
     BadKey {
@@ -58,7 +58,7 @@ pub enum IdentityError {
         detail: String,
     },
     /// A certificate file that holds no usable certificate.
-    #[error("{} holds no usable certificate ({detail}): restore it from a backup; a node's is issued again with `numax ca issue`", path.display())]
+    #[error("{} holds no usable certificate ({detail}): restore it from a backup, or issue a new node certificate with `numax ca issue`", path.display())]
     BadCertificate {
         /// The certificate's file.
         path: PathBuf,
@@ -74,7 +74,7 @@ pub enum IdentityError {
         hint: &'static str,
     },
     /// Something would have been overwritten.
-    #[error("{} exists already and is not overwritten: choose another folder, or remove it if nothing depends on it", path.display())]
+    #[error("{} already exists and was not overwritten: choose another folder, or remove it if nothing depends on it", path.display())]
     Exists {
         /// The file.
         path: PathBuf,
@@ -137,7 +137,7 @@ pub enum IdentityError {
     },
     /// The datastore has kept another cluster's name than the one given.
     #[error(
-        "the datastore belongs to cluster `{kept}`, not to `{given}`: use another datastore, empty or with a restored \
+        "the datastore belongs to cluster `{kept}`, not to `{given}`: use an empty datastore or a restored \
          snapshot. Removing {} would merge all its data into `{given}`",
         path.display()
     )]
@@ -156,13 +156,13 @@ pub enum IdentityError {
         path: PathBuf,
     },
     /// A running node finds a certificate that it cannot change to.
-    #[error("{} is of another key or authority than this node started with: restart the node to use it", path.display())]
+    #[error("{} has a different key or authority than the one this node started with: restart the node to use it", path.display())]
     NeedsRestart {
         /// The certificate's file.
         path: PathBuf,
     },
     /// A revoked node asks for a certificate.
-    #[error("node {0} is revoked and gets no certificate any more: give the machine a new datastore")]
+    #[error("node {0} is revoked and cannot get a certificate: give the machine a new datastore")]
     Revoked(NodeId),
     /// There is no place for the user's own data.
     #[error(

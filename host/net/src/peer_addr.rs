@@ -65,7 +65,7 @@ impl FromStr for PeerAddr {
             .ok_or_else(|| error(format!("{port:?} is not a port")))?;
         let host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
             Some(v6) if v6.contains(':') => v6,
-            Some(_) => return Err(error("only an IPv6 address stands in brackets".into())),
+            Some(_) => return Err(error("only an IPv6 address may be in brackets".into())),
             None if host.contains([':', '[', ']']) => {
                 return Err(error("an IPv6 address needs brackets".into()));
             }

@@ -70,7 +70,7 @@ impl RuntimeControl for Modules {
         };
         let reloaded = Modules::reload(self, &module).await;
         // The log must show attempts with an old or a forged signature.
-        let reloaded = reloaded.inspect_err(|error| tracing::warn!(module, %error, "a reload has failed"));
+        let reloaded = reloaded.inspect_err(|error| tracing::warn!(module, %error, "a reload failed"));
         reloaded.map_err(|error| match of_module(error) {
             // Its `init` failed, and the old version keeps running.
             Problem { status: 422, detail } => Problem::conflict(detail),

@@ -83,7 +83,7 @@ impl Datastore {
         let opening = tokio::spawn(async move {
             this.open.get_or_try_init(|| this.open_now()).await.map(|_| this.opened.notify_waiters())
         });
-        let lost = || NodeError::Internal("opening the datastore did not end".to_owned());
+        let lost = || NodeError::Internal("the task that opens the datastore failed".to_owned());
         opening.await.map_err(|_| lost())??;
         self.open.get().ok_or_else(lost)
     }
@@ -139,7 +139,7 @@ impl Datastore {
             let disk = Space::of(&path).map_or(u64::MAX, |disk| disk.total);
             if let Some(why) = can_fill(engine, disk) {
                 tracing::warn!(
-                    "{why}, so one module can fill the disk of {} for all; `numax migrate --to redb` ends that",
+                    "{why}, so one module can fill the whole disk of {}; to prevent that, run `numax migrate --to redb`",
                     path.display()
                 );
             }
@@ -174,7 +174,7 @@ impl Datastore {
                 name.keep_in(&path)?;
                 if was_used {
                     tracing::warn!(
-                        "{} was used without a cluster's name; what it holds is now shared with all of {name}",
+                        "{} was used without a cluster name; its data now replicates to all nodes of {name}",
                         path.display()
                     );
                 }
@@ -183,7 +183,9 @@ impl Datastore {
         });
         match opening.await {
             Ok(opened) => opened,
-            Err(error) => Err(NodeError::Internal(format!("opening the datastore did not end: {error}"))),
+            Err(error) => {
+                Err(NodeError::Internal(format!("the task that opens the datastore failed: {error}")))
+            }
         }
     }
 }

@@ -44,7 +44,7 @@ pub(crate) fn sources(
             || wrong(config, "`file` needs a path: give --discovery-file, or `file` under [discovery]");
         sources.push(Box::new(FileWatchDiscovery(config.discovery_file.value.clone().ok_or_else(missing)?)));
     } else if config.discovery_file.value.is_some() {
-        tracing::warn!("{}: it is not read without the discovery mode `file`", config.discovery_file.source);
+        tracing::warn!("{}: this setting needs the discovery mode `file`", config.discovery_file.source);
     }
     if asked(DiscoveryMode::DnsSrv) {
         let missing =
@@ -53,8 +53,8 @@ pub(crate) fn sources(
     }
     if asked(DiscoveryMode::Mdns) {
         if !named {
-            let what = "`mdns` would find every app without a name, and merge their data: name this one with --cluster, or \
-                        `cluster` under [network]";
+            let what = "`mdns` needs a cluster name, or it would merge the data of all unnamed clusters on the network: pass \
+                --cluster, or set `cluster` under [network]";
             return Err(wrong(config, what));
         }
         #[cfg(feature = "mdns")]

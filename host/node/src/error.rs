@@ -21,10 +21,9 @@ pub enum NodeError {
     Identity(#[from] IdentityError),
     /// The cluster would be open to other machines, and nobody said whom to trust.
     #[error(
-        "{reason}, so this node needs a certificate by your own authority. If there is one, `numax ca invite` on its machine \
-         prints a line to run here. For the first node of a cluster, make both:\n  \
-         numax ca init ./ca\n  \
-         numax ca issue --ca ./ca --datastore {}",
+        "{reason}, so this node needs a certificate from your own authority. If you have one, `numax ca invite` \
+         on its machine prints a command to run here. For the first node of a cluster, create both:\n  numax ca \
+         init ./ca\n  numax ca issue --ca ./ca --datastore {}",
         datastore.display()
     )]
     NeedsCertificate {

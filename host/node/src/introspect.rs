@@ -32,16 +32,18 @@ use crate::telemetry::{self, Telemetry};
 fn of_datastore(trouble: numax_replica::Trouble) -> Trouble {
     use numax_replica::Trouble::{DiskFull, EngineFails, RowsDamaged};
     let (what, next) = match trouble {
-        DiskFull => {
-            ("its disk is nearly full: it takes no writes", "free some space, and it goes on by itself")
-        }
-        RowsDamaged => (
-            "rows are damaged, and are asked of peers",
-            "if this lasts, a restart rebuilds them from its log",
+        DiskFull => (
+            "its disk is nearly full, so it refuses writes",
+            "free some space; the node then accepts writes again",
         ),
-        EngineFails => {
-            ("rows cannot be written to its engine", "its log says why; if this lasts, start it again")
-        }
+        RowsDamaged => (
+            "rows are damaged, and it is fetching them from peers",
+            "if this persists, restart the node to rebuild them from its log",
+        ),
+        EngineFails => (
+            "it cannot write rows to its storage engine",
+            "its log says why; if this persists, restart the node",
+        ),
     };
     Trouble { what: what.to_owned(), next: next.to_owned() }
 }
@@ -51,15 +53,15 @@ fn of_network(net: &NetHandle) -> Vec<Trouble> {
     let Troubles { files, ended, alone } = net.troubles();
     let ends = net.certificate_ends();
     let certificate = days_left(ends).map(|days| match ends > SystemTime::now() {
-        true => format!("its certificate ends within {} days", days + 1),
-        false => "its certificate has expired, and no peer takes it".to_owned(),
+        true => format!("its certificate expires within {} days", days + 1),
+        false => "its certificate has expired, so peers reject it".to_owned(),
     });
     let renew = "renew it with `numax ca renew`, or with a new `numax ca invite` and `numax join`";
     let all = [
         alone.map(|why| trouble("none of its peers is connected", why)),
         ended.map(|why| trouble("a peer has refused it", why)),
         certificate.map(|what| trouble(&what, renew.to_owned())),
-        files.map(|why| trouble("a file of its identity is not in force", why)),
+        files.map(|why| trouble("it cannot load a changed file in its `identity` folder", why)),
     ];
     all.into_iter().flatten().collect()
 }
@@ -103,8 +105,8 @@ impl RuntimeIntrospection for Modules {
         let mut troubles = Vec::new();
         if let Some(reason) = read_only {
             troubles.push(Trouble {
-                what: format!("it takes no writes: {reason}"),
-                next: "mend that, and start the node again".to_owned(),
+                what: format!("it refuses writes: {reason}"),
+                next: "fix the cause, and restart the node".to_owned(),
             });
         }
         if let Some(differing @ 1..) = node.inspector().map(|inspector| inspector.differing_values()) {
@@ -130,20 +132,20 @@ impl RuntimeIntrospection for Modules {
         troubles.extend(node.settings().borrow().pending.iter().map(|what| Trouble {
             // An error goes on to quote the file, which may hold secrets.
             what: what.lines().next().unwrap_or_default().to_owned(),
-            next: "run `numax config validate`, then start the node again".to_owned(),
+            next: "run `numax config validate`, then restart the node".to_owned(),
         }));
         troubles.extend(self.audit_failure().map(|why| Trouble {
-            what: format!("its audit log loses records: {why}"),
-            next: "mend that file or its reader, and it goes on by itself".to_owned(),
+            what: format!("its audit log is losing records: {why}"),
+            next: "fix that file or its reader; logging then resumes".to_owned(),
         }));
         let dead = node.peers().iter().filter(|peer| peer.state == PeerState::Dead).count();
         if dead > 0 {
             troubles.push(Trouble {
                 what: format!(
-                    "{dead} of its cluster's members {} not answer",
+                    "{dead} of its cluster's members {} not respond",
                     if dead == 1 { "does" } else { "do" }
                 ),
-                next: "`numax peers` says which".to_owned(),
+                next: "`numax peers` lists them".to_owned(),
             });
         }
         for (name, status) in &modules {
@@ -153,13 +155,13 @@ impl RuntimeIntrospection for Modules {
             }
             if let (true, Some(why)) = (status.state.has_run(), &status.refused) {
                 let next = format!(
-                    "mend that and run `numax reload {name}`: a restart would not find the old version"
+                    "fix the cause and run `numax reload {name}`; after a restart, the old version would be gone"
                 );
                 let why = why.strip_prefix(&format!("{name}: ")).unwrap_or(why);
                 troubles.push(Trouble { what: format!("{name} was not reloaded: {why}"), next });
             }
             if let (State::Restarting | State::Failing, Some(trouble)) = (status.state, &status.trouble) {
-                let next = "it is tried again by itself; `numax modules` says how it is".to_owned();
+                let next = "the node keeps retrying; `numax modules` shows the module's state".to_owned();
                 let trouble = trouble.strip_prefix(&format!("{name}: ")).unwrap_or(trouble);
                 troubles.push(Trouble { what: format!("{name} has failed: {trouble}"), next });
             }

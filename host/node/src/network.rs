@@ -11,7 +11,8 @@ use crate::{NodeError, discovery};
 /// Starts the network of an open datastore; also says whether the node looks for peers.
 pub(crate) async fn start(in_force: Receiver<NodeConfig>) -> Result<(NetHandle, NetEvents, bool), NodeError> {
     let started = spawn_blocking(move || start_blocking(in_force)).await;
-    started.map_err(|error| NodeError::Internal(format!("starting the network did not end: {error}")))?
+    started
+        .map_err(|error| NodeError::Internal(format!("the task that starts the network failed: {error}")))?
 }
 
 fn start_blocking(in_force: Receiver<NodeConfig>) -> Result<(NetHandle, NetEvents, bool), NodeError> {
@@ -22,7 +23,7 @@ fn start_blocking(in_force: Receiver<NodeConfig>) -> Result<(NetHandle, NetEvent
     {
         let source = &config.advertise.source;
         return Err(NodeError::Setting(format!(
-            "{source}: nobody can dial {at}; name the address that other nodes use"
+            "{source}: other nodes cannot connect to {at}; name the address that they use"
         )));
     }
     let name = ClusterName::of(datastore)?;

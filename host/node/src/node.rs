@@ -65,7 +65,7 @@ impl Node {
             false => {
                 if numax_net::join::first_peers(datastore.path()).is_ok_and(|peers| !peers.is_empty()) {
                     tracing::warn!(
-                        "this node has joined a cluster, and runs alone without --listen or --peer"
+                        "this node has joined a cluster, but runs alone because it has no --listen or --peer"
                     );
                 }
                 None
@@ -215,7 +215,9 @@ impl Node {
         if let Some(open) = self.datastore.opened()
             && let Err(error) = open.replica.shutdown().await
         {
-            tracing::error!("the datastore did not close in order; it will go on from its log: {error}");
+            tracing::error!(
+                "the datastore did not close cleanly; it will recover from its log at the next start: {error}"
+            );
         }
     }
 }

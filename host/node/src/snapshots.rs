@@ -196,7 +196,7 @@ impl Snapshots {
             }
             match self.create().await {
                 Ok(made) => self.prune(made.node).await,
-                Err(error) => tracing::error!("no snapshot was made: {error}"),
+                Err(error) => tracing::error!("cannot create the scheduled snapshot: {error}"),
             }
         }
     }

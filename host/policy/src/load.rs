@@ -17,8 +17,8 @@ const SOURCES: [&str; 5] = ["rs", "go", "js", "ts", "py"];
 pub enum PolicyError {
     /// There is no file beside the module.
     #[error(
-        "{module} has no policy: {path} does not exist, and a module without a policy does not start\n\
-         make the least one with:  numax policy init {module}"
+        "{module} has no policy: {path} does not exist, and a module without a policy does not start\ncreate a \
+         minimal one with:  numax policy init {module}"
     )]
     Missing {
         /// The module.
@@ -144,7 +144,7 @@ fn read_to_quote(path: &Path) -> io::Result<String> {
     let real = path.canonicalize()?;
     if real.file_name() != path.file_name() && !real.to_string_lossy().ends_with("policy.toml") {
         return Err(io::Error::other(
-            "it is a link to a file that is no valid policy; `numax policy validate` shows why",
+            "it is a link to a file that is not a valid policy; `numax policy validate` shows why",
         ));
     }
     io::read_to_string(numax_os::files::open_canonical(&real)?.take(MAX_POLICY))

@@ -63,7 +63,7 @@ struct Defined {
 impl Defined {
     /// Also before a section is read, which takes seconds if it has hundreds of megabytes.
     fn describe(&mut self, bytes: u64) -> Result<(), NotWasm> {
-        let why = "its core modules have too many types, functions, globals, names and entries of tables";
+        let why = "its core modules have too many types, functions, globals, names and table entries";
         self.described += bytes;
         if self.described > MAX_DESCRIBED { Err(NotWasm::TooLarge(why.into())) } else { Ok(()) }
     }
@@ -101,7 +101,7 @@ pub(crate) fn check(component: &[u8]) -> Result<InstanceSize, NotWasm> {
 }
 
 fn bounded(overhead: u64) -> Result<u64, NotWasm> {
-    let why = "its instances have too many imports, exports, globals and entries of segments";
+    let why = "its instances have too many imports, exports, globals and segment entries";
     if overhead > MAX_OVERHEAD { Err(NotWasm::TooLarge(why.into())) } else { Ok(overhead) }
 }
 
@@ -115,7 +115,7 @@ pub(crate) fn check_core(module: &[u8]) -> Result<InstanceSize, NotWasm> {
 /// Adds a core module, and gives the bytes that an instance of it holds beside its memories and tables.
 fn define(module: &[u8], all: &mut Defined) -> Result<u64, NotWasm> {
     if !module.starts_with(&crate::legacy::HEADER) {
-        return Err(NotWasm::Corrupt("something else stands in the place of a core module".into()));
+        return Err(NotWasm::Corrupt("a core module section does not contain a core module".into()));
     }
     let (mut slots, mut imports) = (0, 0);
     for payload in Parser::new(0).parse_all(module) {
@@ -192,8 +192,11 @@ fn skip_type(reader: &mut BinaryReader<'_>, depth: usize) -> Result<(), NotWasm>
 
 fn written_out(whole: &[u8], depth: usize, defined: &mut Defined) -> Result<Size, NotWasm> {
     // What is instantiated could not be told without following it.
-    let passed =
-        || NotWasm::TooLarge("it passes a nested component around, where it may only instantiate it".into());
+    let passed = || {
+        NotWasm::TooLarge(
+            "it imports, exports or passes on a nested component; only instantiating one is supported".into(),
+        )
+    };
     let (mut parser, mut rest, mut size) = (Parser::new(0), whole, Size::default());
     // By their indices; of a core module its overhead, if it stands here.
     let (mut nested, mut modules) = (Vec::<Size>::new(), Vec::new());

@@ -114,8 +114,7 @@ impl Host {
         let name = below.unwrap_or(text);
         if name.contains('*') {
             return Err(
-                "a `*` stands for names below a domain, as in *.example.org, or alone for every public host"
-                    .to_owned(),
+                "use `*` for subdomains, as in *.example.org, or alone for every public host".to_owned()
             );
         }
         let letter = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
@@ -250,7 +249,7 @@ fn split_port(text: &str) -> Result<(&str, Option<u16>), String> {
         return Ok((text, None));
     };
     if host.contains(':') && !host.ends_with(']') {
-        return Err("an IPv6 address or range stands in brackets, as in [fd00::1]:5432".to_owned());
+        return Err("an IPv6 address or range must be in brackets, as in [fd00::1]:5432".to_owned());
     }
     match port.parse::<u16>() {
         Ok(port) if port > 0 => Ok((host, Some(port))),

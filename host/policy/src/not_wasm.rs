@@ -18,7 +18,7 @@ pub enum NotWasm {
 
 impl NotWasm {
     pub(crate) fn cut() -> Self {
-        Self::Corrupt("it ends too early".into())
+        Self::Corrupt("it is truncated".into())
     }
 }
 

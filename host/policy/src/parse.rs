@@ -38,8 +38,9 @@ const OLD: &[&str] = &["db", "crdt", "net", "config"];
 /// Reads a whole policy.
 pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
     if let Some(at) = excess(text) {
-        let message =
-            format!("a policy has at most {MAX_TOKENS} keys, values, signs, comments and line ends");
+        let message = format!(
+            "a policy can have at most {MAX_TOKENS} tokens (keys, values, punctuation, comments and line ends)"
+        );
         return Err(TomlError::new(file, text, vec![Issue::new(at..at, message)]));
     }
     read(file, text, ROOT, |root| {
@@ -157,10 +158,7 @@ fn capabilities(section: &Section<'_>, policy: &mut Policy) {
 /// A grant by its name or by the one it had in the first generation, not by both.
 fn named<'a>(new: Option<Value<'a>>, old: Option<Value<'a>>) -> Option<Value<'a>> {
     if let (Some(new), Some(old)) = (&new, &old) {
-        old.report(
-            format!("`{}` is the old name of `{}`, which stands here too", old.name(), new.name()),
-            None,
-        );
+        old.report(format!("`{}` is the old name of `{}`, which is also set", old.name(), new.name()), None);
     }
     new.or(old)
 }
@@ -186,7 +184,7 @@ fn keys(value: &Value<'_>) -> KeyPatterns {
     let key = |element: &Value<'_>| {
         let pattern = pattern(element)?;
         if pattern.to_string().starts_with(RESERVED_PREFIX) {
-            let help = format!("keys that begin with {RESERVED_PREFIX} are numax's own");
+            let help = format!("keys that begin with {RESERVED_PREFIX} are reserved");
             element.report(format!("{} cannot be granted", quote(&pattern.to_string())), Some(&help));
         }
         Some(pattern)
@@ -236,7 +234,7 @@ fn parse_string<T, E: ToString>(
 fn name(text: &str) -> Result<Host, String> {
     match Host::parse(text) {
         Ok(name @ (Host::Name(_) | Host::Below(_) | Host::Public)) => Ok(name),
-        _ => Err("write a host name alone".to_owned()),
+        _ => Err("write only a host name".to_owned()),
     }
 }
 
@@ -305,7 +303,7 @@ fn http(section: &Section<'_>) -> Http {
         let folder = PathBuf::from(&word);
         let inside = folder.components().all(|part| matches!(part, Component::Normal(_)));
         if word.is_empty() || !inside {
-            let help = "everybody can read what is in it: write its name, such as \"public\"";
+            let help = "its files become public: name a subfolder, such as \"public\"";
             value.report(format!("`{}` must be a folder inside of the project", value.name()), Some(help));
         }
         http.files = Some(folder);

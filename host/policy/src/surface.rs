@@ -66,7 +66,7 @@ impl Surface {
                     "it is in the text format; `wasm-tools parse` makes a binary".into(),
                 ));
             }
-            _ => return Err(NotWasm::Corrupt("it does not begin like WebAssembly".into())),
+            _ => return Err(NotWasm::Corrupt("it does not start with the WebAssembly magic number".into())),
         }
         if bytes.starts_with(&legacy::HEADER) {
             return Self::of_core(bytes);

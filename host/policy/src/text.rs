@@ -23,7 +23,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
     number
         .checked_mul(millis_per_unit)
         .map(Duration::from_millis)
-        .ok_or_else(|| format!("`{text}` is longer than a duration can be"))
+        .ok_or_else(|| format!("`{text}` exceeds the longest supported duration"))
 }
 
 /// A TOML basic string with its quotes.

@@ -11,8 +11,8 @@ pub enum LogError {
     Disk(#[from] DiskError),
     /// A record or header is damaged and was not the torn end of the log.
     #[error(
-        "the log is damaged: {file} at byte {offset}: {detail}; `numax repair` says what is lost and goes on without it, \
-         or restore the datastore from a snapshot"
+        "the log is damaged: {file} at byte {offset}: {detail}; run `numax repair` to see what is lost and \
+         continue without it, or restore a snapshot"
     )]
     Corrupt {
         /// The segment's file.
@@ -24,8 +24,7 @@ pub enum LogError {
     },
     /// A file in the log's directory is not ours.
     #[error(
-        "{file} is no segment of a numax log; move it out of the log's directory, or, if it was one and is \
-         damaged, see what `numax repair` says"
+        "{file} is not a numax log segment; move it out of the log's directory, or run `numax repair` if it is a damaged segment"
     )]
     Foreign {
         /// The file.
@@ -45,7 +44,7 @@ pub enum LogError {
         want: u32,
     },
     /// The reader asks for what the log no longer has.
-    #[error("the log no longer reaches back to what was asked for; the peer needs a state transfer")]
+    #[error("the log no longer contains the requested batches; the peer needs a state transfer")]
     Behind,
 }
 
@@ -54,7 +53,7 @@ pub enum LogError {
 pub enum OpenError {
     /// Another process holds it.
     #[error(
-        "{path} is in use by another process; a datastore belongs to one at a time: stop that node first"
+        "{path} is in use by another process; stop that node first, or choose another datastore with --data"
     )]
     Locked {
         /// The directory.
@@ -77,9 +76,7 @@ pub enum OpenError {
         detail: String,
     },
     /// The file that says whose datastore it is, is damaged. Nothing that was written stands in it.
-    #[error(
-        "{file} is damaged ({detail}); no data is lost by that: `numax repair --data DIR` writes it again"
-    )]
+    #[error("{file} is damaged ({detail}); no data is lost: `numax repair --data DIR` recreates the file")]
     Meta {
         /// The file.
         file: &'static str,
@@ -88,8 +85,8 @@ pub enum OpenError {
     },
     /// It was written by a program with another schema.
     #[error(
-        "the datastore has schema {found}, and this is {this}, which reads and writes schema {want}: it was last open in \
-         {by}; start it with that program, or restore a snapshot that this one can read"
+        "the datastore has schema {found}, but {this} supports schema {want}. It was last opened by {by}; start \
+         it with that program, or restore a snapshot that this program can read"
     )]
     Schema {
         /// The datastore's schema.
@@ -123,21 +120,21 @@ pub enum OpenError {
     },
     /// Rows are missing that cannot be rebuilt from the log.
     #[error(
-        "rows are lost, and the log does not bring them back: {detail}; restore a snapshot, or keep what there is and let peers \
-         bring the rest, with `numax repair --data DIR`"
+        "rows are lost, and cannot be rebuilt from the log: {detail}; restore a snapshot, or run `numax repair \
+         --data DIR` to keep the remaining rows and fetch the rest from peers"
     )]
     RowsLost {
         /// Why not.
         detail: String,
     },
     /// A repair would lose data that no peer may have, and was not allowed to.
-    #[error("{detail}; to go on without it: `numax repair --accept-loss --data DIR`")]
+    #[error("{detail}; to continue without it, run `numax repair --accept-loss --data DIR`")]
     WouldLose {
         /// What would be lost.
         detail: String,
     },
     /// Its parts do not fit together.
-    #[error("the datastore is damaged: {detail}; `numax repair` says more, or restore it from a snapshot")]
+    #[error("the datastore is damaged: {detail}; run `numax repair` for details, or restore a snapshot")]
     Corrupt {
         /// What does not fit.
         detail: String,
@@ -199,7 +196,7 @@ pub enum CommitError {
 #[derive(Debug, thiserror::Error)]
 pub enum StateError {
     /// The rows do not cover what the pages before do.
-    #[error("this node does not know enough yet to go on with the transfer")]
+    #[error("this node lacks batches that it needs to continue the state transfer")]
     Behind,
     /// The checksum of the rows is being verified, once before state is sent.
     #[error("this node's rows are being checked")]
@@ -216,8 +213,8 @@ pub enum StateError {
 }
 
 /// The message when rows are lost, for the operator and for peers.
-pub(crate) const ROWS_LOST: &str = "rows of this datastore are lost, so they are not sent to other nodes; \
-     they come back from other nodes, or, if there are none, from the log when the node is started again";
+pub(crate) const ROWS_LOST: &str = "rows of this datastore are lost, so it cannot serve a state transfer; the node fetches the rows from peers, or \
+    rebuilds them from the log at the next start";
 
 /// What goes wrong inside the core, before it is decided whom it concerns.
 #[derive(Debug, thiserror::Error)]
@@ -232,7 +229,7 @@ pub(crate) enum CoreError {
     RowsLost(String),
     #[error("a batch in the log cannot be read: {0}")]
     Batch(#[from] CodecError),
-    #[error("the rows that it changes are too large to be held at once")]
+    #[error("the rows that it changes are too large to fit in memory together")]
     Oversized,
     #[error(transparent)]
     Refused(CommitError),

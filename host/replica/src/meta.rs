@@ -71,7 +71,7 @@ impl Meta {
     /// # Errors
     /// When that is no node.
     pub fn owner(&self) -> Result<NodeId, OpenError> {
-        self.node.parse().map_err(|_| damaged(format!("{:?} is no node id", self.node)))
+        self.node.parse().map_err(|_| damaged(format!("{:?} is not a node id", self.node)))
     }
 
     /// Writes the file, whole or not at all, and durably.

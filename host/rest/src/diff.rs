@@ -235,20 +235,20 @@ impl Verdict {
     pub fn words(self) -> &'static str {
         match self {
             Self::Behind => {
-                "no fault: one side has not got these batches yet. Let the nodes talk to each other, then compare again"
+                "not an error: one side has not received these batches yet. Connect the nodes, then compare again"
             }
-            Self::RowsOfA => "A has lost rows, or has wrong ones: `numax repair --data A` rebuilds them",
-            Self::RowsOfB => "B has lost rows, or has wrong ones: `numax repair --data B` rebuilds them",
+            Self::RowsOfA => "A has missing or wrong rows: `numax repair --data A` rebuilds them",
+            Self::RowsOfB => "B has missing or wrong rows: `numax repair --data B` rebuilds them",
             Self::RowsOfBoth => {
-                "both have lost rows, or have wrong ones: `numax repair` rebuilds them, one after the other"
+                "both have missing or wrong rows: run `numax repair` on one, then on the other"
             }
             Self::TwoBatches => {
-                "two different batches bear one name: the memory of a running node was copied, and both went on. Write the \
-                 value again, on either node"
+                "two different batches have the same id, because a running node was cloned with its memory. Write \
+                 the value again, on either node"
             }
             Self::Merge => {
-                "both sides have all that they wrote, and it should be the same: a fault of numax. Keep both logs \
-                 (`numax log export`) and report them"
+                "both sides have the same batches but different rows, which is a bug in numax. Keep both logs \
+                 (`numax log export`) and report it"
             }
         }
     }

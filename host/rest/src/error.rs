@@ -36,7 +36,7 @@ pub enum RestError {
     #[error(transparent)]
     Datastore(#[from] OpenError),
     /// Rows cannot be read or are damaged.
-    #[error("the rows cannot be read: {0}; `numax repair` says more")]
+    #[error("the rows cannot be read: {0}; run `numax repair` for details")]
     Rows(String),
     /// The log cannot be read.
     #[error(transparent)]

@@ -6,9 +6,7 @@ use std::fmt::Write;
 
 /// A text that does not lead back to bytes.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "{text:?} is not written as keys are: after a backslash comes another, or x and two hexadecimal digits, as in \\xff"
-)]
+#[error("{text:?} has an invalid escape; write a backslash as \\\\ and a byte as \\xNN, such as \\xff")]
 pub struct EscapeError {
     /// The text that was given, cut to 80 characters.
     pub text: String,

@@ -194,7 +194,7 @@ impl Inspection {
                 RowFacts::Writes { writes, .. } => shown(self.kind, writes),
                 RowFacts::Head { last, content } => format!("{}, last touched by {last}", head(content)),
                 RowFacts::Part(bytes) => format!("{bytes} bytes"),
-                RowFacts::Order => "where a moved element stands".to_string(),
+                RowFacts::Order => "position of a moved element".to_string(),
             };
             lines.push(format!("  {}: {says}", row.name));
         }

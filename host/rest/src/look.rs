@@ -137,7 +137,7 @@ pub fn families_of(store: &Store, name: &str, only: Option<&str>) -> Result<Vec<
 
 fn absent(name: &str, family: Option<&str>) -> String {
     let among = family.map(|family| format!(" among the {family}")).unwrap_or_default();
-    format!("there is nothing under {name:?}{among}; `numax keys` lists what there is")
+    format!("there is nothing under {name:?}{among}; `numax keys` lists the keys")
 }
 
 /// What stands under a key, in every family that has it.

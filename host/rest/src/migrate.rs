@@ -43,7 +43,7 @@ pub fn migrate(dir: &Path, to: Option<Engine>, mut progress: impl FnMut(u64)) ->
     let want = fingerprint(&*old, &mut progress)?;
     if fingerprint(&*new, progress)? != want {
         generations.discard()?;
-        let detail = format!("the copy in {to} is not what the rows in {from} are; try again");
+        let detail = format!("the rows copied to {to} differ from those in {from}; try again");
         return Err(KvError::Corrupt { detail }.into());
     }
     generations.switch()?;

@@ -86,7 +86,7 @@ pub fn repair(
         Err(error @ OpenError::Meta { .. }) => {
             Meta::new(node).store(&disk)?;
             report.found.push(error.to_string());
-            report.done.push("wrote meta.json again".to_string());
+            report.done.push("recreated meta.json".to_string());
         }
         other => drop(other?),
     }
@@ -99,9 +99,9 @@ pub fn repair(
     let has_gap = start.is_some_and(|start| start > position);
     let is_whole = base.as_ref().is_some_and(|base| base.is_current) && !has_gap;
     report.found.push(match &base {
-        Some(_) if is_whole => format!("rows: whole, up to position {position} of the log"),
-        Some(_) => format!("rows: damaged; their copy includes the log up to position {position}"),
-        None => "rows: damaged, and there is no copy of them".to_string(),
+        Some(_) if is_whole => format!("rows: intact, up to position {position} of the log"),
+        Some(_) => format!("rows: damaged; their checkpoint includes the log up to position {position}"),
+        None => "rows: damaged, and there is no checkpoint".to_string(),
     });
     progress("reading the log");
     let mut records = 0_u64;
@@ -115,7 +115,7 @@ pub fn repair(
     if is_whole && (is_log_over || log.damaged.is_empty() && !is_missing) {
         return Ok(report);
     }
-    progress("making rows of what can be read");
+    progress("rebuilding rows from the readable data");
     let scratch = Scratch::make(dir)
         .map_err(RestError::io(format!("making a scratch directory in {}", dir.display())))?;
     let draft = scratch.path();
@@ -136,7 +136,7 @@ pub fn repair(
         |to| Ok(FsGenerations::take(&draft.join(ROWS), to)?),
         |rows| Ok(rows.commit(locals)?),
     )?;
-    report.done.push("rebuilt the rows from what could be read; the log begins after them".to_string());
+    report.done.push("rebuilt the rows from the readable data, and started a new log".to_string());
     Ok(report)
 }
 
@@ -188,22 +188,21 @@ fn make(
 /// What would be lost, if anything.
 fn loss(log: &Salvaged, position: u64, has_gap: bool, is_missing: bool, left_out: usize) -> Option<String> {
     Some(if is_missing {
-        "the log ends before the position that the rows include: what stood behind it is lost here, unless a peer has it"
+        "the log ends before the position that the rows include: later writes are lost here, unless a peer has them"
             .to_string()
     } else if has_gap {
-        "rows are damaged, and the log does not reach back to rebuild them: what was before it is lost here, unless a peer \
-         or a snapshot has it"
+        "rows are damaged, and the log is too short to rebuild them: writes from before the log are lost here, \
+         unless a peer or a snapshot has them"
             .to_string()
     } else if left_out > 0 {
         format!(
-            "{left_out} batches of the log do not fit any more, because others before them cannot be read: they are lost here, \
-             unless a peer has them"
+            "{left_out} batches of the log depend on unreadable batches: they are lost here, unless a peer has them"
         )
     } else {
         let damage = log.damaged.iter().find(|damage| damage.position >= position)?;
         let (file, offset) = (&damage.file, damage.offset);
         format!(
-            "the log is damaged in {file} at byte {offset}: what stood there is lost here, unless a peer has it"
+            "the log is damaged in {file} at byte {offset}: the writes there are lost here, unless a peer has them"
         )
     })
 }

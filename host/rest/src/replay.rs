@@ -37,9 +37,7 @@ pub struct Replayed {
 pub fn replay(source: &Path, new: &Path, node: NodeId, engine: Engine) -> Result<Replayed, RestError> {
     let unfit = |why: &str| {
         let source = source.display();
-        RestError::Unfit(format!(
-            "{source} does not lead to a state: {why}; to look at a datastore, copy its directory"
-        ))
+        RestError::Unfit(format!("cannot replay {source}: {why}; to examine a datastore, copy its directory"))
     };
     let _lock = lock(new)?;
     let disk = Arc::new(FsDisk::open(new)?);
@@ -49,7 +47,7 @@ pub fn replay(source: &Path, new: &Path, node: NodeId, engine: Engine) -> Result
     if source.is_dir() {
         let (from, place) = segments(source)?;
         if log_start(&from, place)? != Some(0) {
-            return Err(unfit("its beginning is not there"));
+            return Err(unfit("its beginning is missing"));
         }
         let mut applied = Ok(());
         let log = salvage(&from, place, |_, record| {
@@ -65,13 +63,13 @@ pub fn replay(source: &Path, new: &Path, node: NodeId, engine: Engine) -> Result
         let file = File::open(source).map_err(RestError::io(format!("opening {}", source.display())))?;
         let mut lines = Lines::new(BufReader::new(file))?;
         if !lines.is_complete() {
-            return Err(unfit("it was exported in part, or from a log whose beginning was not there"));
+            return Err(unfit("it is a partial export, or the export of a trimmed log"));
         }
         add_all(&mut lines, &mut applier, &mut core)?;
     }
     applier.finish(&mut core)?;
     if core.pending() > 0 {
-        return Err(unfit("batches are missing in it"));
+        return Err(unfit("it has missing batches"));
     }
     let Applier { applied: batches, duplicates, .. } = applier;
     Ok(Replayed { batches, duplicates, state_hash: core.state_hash()? })

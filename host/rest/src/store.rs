@@ -143,6 +143,6 @@ pub fn kinds(name: Option<&str>) -> Result<Vec<Kind>, RestError> {
     let Some(name) = name else { return Ok(Kind::ALL.to_vec()) };
     Kind::from_config_name(name).map(|kind| vec![kind]).ok_or_else(|| {
         let known = Kind::ALL.map(Kind::config_name).join(", ");
-        RestError::Usage(format!("--family: `{name}` is no family; write one of: {known}"))
+        RestError::Usage(format!("--family: `{name}` is not a family; use one of: {known}"))
     })
 }

@@ -20,7 +20,7 @@ pub enum SnapshotError {
         folder: String,
     },
     /// The beginning of an id fits several snapshots.
-    #[error("{id} fits several snapshots: {found}; write more of the id")]
+    #[error("{id} matches several snapshots: {found}; give more of the id")]
     Ambiguous {
         /// What was asked for.
         id: String,
@@ -28,7 +28,7 @@ pub enum SnapshotError {
         found: String,
     },
     /// There is one of that name already.
-    #[error("{path} exists already; remove it, or choose another place")]
+    #[error("{path} already exists; remove it, or choose another path")]
     Exists {
         /// What exists.
         path: String,
@@ -44,8 +44,8 @@ pub enum SnapshotError {
     },
     /// What was written is not what is read.
     #[error(
-        "{file} is damaged: {detail}; nothing was changed. Use another snapshot (`numax snapshot list`), or copy this \
-         file again from where it came"
+        "{file} is damaged: {detail}; nothing was changed. Use another snapshot (`numax snapshot list`), or copy \
+         this file again from its source"
     )]
     Damaged {
         /// The file.
@@ -54,7 +54,7 @@ pub enum SnapshotError {
         detail: String,
     },
     /// It was not written by numax.
-    #[error("{file} is no numax snapshot: {detail}")]
+    #[error("{file} is not a numax snapshot: {detail}")]
     Foreign {
         /// The file.
         file: String,
@@ -99,9 +99,9 @@ pub enum SnapshotError {
     },
     /// It belongs to another cluster.
     #[error(
-        "the snapshot is of cluster {found}, this datastore belongs to cluster {want}: the data of both would be mixed \
-         on every node; if that is what you want, say --other-cluster. A cluster is an authority and a name: NX_CLUSTER \
-         says the name where the datastore has none yet"
+        "the snapshot belongs to cluster {found}, but this datastore belongs to cluster {want}. Restoring it \
+         would mix the data of both on every node; to do that, pass --other-cluster. A cluster is identified by \
+         its authority and its name; if the datastore has no name yet, set NX_CLUSTER"
     )]
     OtherCluster {
         /// The snapshot's cluster.
@@ -132,8 +132,8 @@ pub enum SnapshotError {
     Location(#[from] crate::LocationError),
     /// This program was built without object stores.
     #[error(
-        "{url} is in an object store, and this numax was built without: build it with its feature object-store, or use \
-         a folder"
+        "{url} is in an object store, but this numax was built without the feature object-store; build it with \
+         that feature, or use a folder"
     )]
     NoObjectStores {
         /// The place.
@@ -149,8 +149,8 @@ pub enum SnapshotError {
     },
     /// The way to an object store is not encrypted.
     #[error(
-        "{endpoint} would be reached without encryption: use https://, or say that you want that with allow_http=true in \
-         the URL or AWS_ALLOW_HTTP=true"
+        "{endpoint} would be reached without encryption: use https://, or allow that with allow_http=true in the \
+         URL or AWS_ALLOW_HTTP=true"
     )]
     PlainHttp {
         /// The server.
@@ -168,7 +168,7 @@ pub enum SnapshotError {
     },
     /// The object store does not know who asks.
     #[error(
-        "{server} did not take the credentials ({detail}); check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and \
+        "{server} rejected the credentials ({detail}); check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and \
          AWS_SESSION_TOKEN, the region, and this machine's clock"
     )]
     Credentials {
@@ -180,7 +180,7 @@ pub enum SnapshotError {
     /// The object store knows who asks, and does not let them.
     #[error(
         "{what} is not allowed with these credentials ({detail}); they need s3:ListBucket on the bucket, and \
-         s3:GetObject, s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload on what lies in it"
+         s3:GetObject, s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload on its objects"
     )]
     Denied {
         /// What was being done.

@@ -101,7 +101,7 @@ impl Piece<'_> {
         let (start, end) = (self.offset, self.offset + self.len as u64);
         Err(damaged(
             from.name_of(self.name),
-            format!("bytes {start} to {end} do not have the hash that the manifest tells"),
+            format!("bytes {start} to {end} do not match the hash in the manifest"),
         ))
     }
 }
@@ -225,7 +225,7 @@ pub(crate) fn copy(
         }
         let file = File::create_new(&path).map_err(failed("creating", &path))?;
         let room = os::reserve(&file, 0, entry.bytes).and_then(|()| file.set_len(entry.bytes));
-        room.map_err(failed("making room for", &path))?;
+        room.map_err(failed("allocating space for", &path))?;
         made.push((path, file));
     }
     let meter = Meter::new(manifest.bytes(), progress);
@@ -292,7 +292,7 @@ pub(crate) fn sync_dir(dir: &Path) -> Result<(), SnapshotError> {
 
 /// Refuses when a file system has not enough room.
 pub(crate) fn check_room(path: &Path, need: u64) -> Result<(), SnapshotError> {
-    let have = os::Space::of(path).map_err(failed("asking for the room of", path))?.free;
+    let have = os::Space::of(path).map_err(failed("checking the free space of", path))?.free;
     if have < need {
         return Err(SnapshotError::NoRoom { path: path.display().to_string(), need, have });
     }

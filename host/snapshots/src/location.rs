@@ -77,14 +77,14 @@ impl FromStr for Location {
 
     fn from_str(text: &str) -> Result<Self, LocationError> {
         if text.is_empty() {
-            return wrong("a place of snapshots must not be empty");
+            return wrong("the snapshot location must not be empty");
         }
         match text.split_once("://") {
             None => Ok(Self::Folder(text.into())),
             Some(("file", path)) if path.starts_with('/') => Ok(Self::Folder(path.into())),
-            Some(("file", _)) => wrong("file:// needs a whole path, such as file:///var/snapshots"),
+            Some(("file", _)) => wrong("file:// needs an absolute path, such as file:///var/snapshots"),
             Some(("s3", rest)) => Ok(Self::Bucket(BucketUrl::parse(rest)?)),
-            Some((scheme, _)) => wrong(format!("{scheme}:// is not known")),
+            Some((scheme, _)) => wrong(format!("{scheme}:// is not supported")),
         }
     }
 }
@@ -95,19 +95,19 @@ impl BucketUrl {
         let (bucket, prefix) = path.split_once('/').unwrap_or((path, ""));
         if path.contains('@') {
             return wrong(
-                "credentials do not belong into a URL: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+                "the URL must not contain credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
             );
         }
         // The rules of S3, the lax ones of old buckets included.
         let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | '_');
         if !(3..=255).contains(&bucket.len()) || !bucket.chars().all(plain) {
-            return wrong(format!("{bucket:?} is no name of a bucket"));
+            return wrong(format!("{bucket:?} is not a valid bucket name"));
         }
         let prefix = prefix.trim_matches('/');
         let part = |part: &str| !part.is_empty() && !part.starts_with('.') && part.chars().all(plain);
         if !prefix.is_empty() && !prefix.split('/').all(part) {
             return wrong(format!(
-                "{prefix:?} is no prefix: letters, digits, `-`, `_` and `.` between single slashes"
+                "{prefix:?} is not a valid prefix: use letters, digits, `-`, `_` and `.` between single slashes"
             ));
         }
         let mut url = Self {
@@ -128,7 +128,7 @@ impl BucketUrl {
                 ("allow_http", "false") => url.allow_http = Some(false),
                 ("region" | "allow_http", value) => return wrong(format!("{value:?} is no {key}")),
                 // Not the value: somebody may have tried to write a secret there.
-                (key, _) => return wrong(format!("{key:?} is not known in a URL of snapshots")),
+                (key, _) => return wrong(format!("{key:?} is not a parameter of snapshot URLs")),
             }
         }
         Ok(url)
@@ -141,12 +141,12 @@ pub(crate) fn endpoint(text: &str) -> Result<String, LocationError> {
         return wrong("an endpoint begins with https:// or http://");
     };
     if host.contains('@') {
-        return wrong("credentials do not belong into an endpoint");
+        return wrong("the endpoint must not contain credentials");
     }
     let host = host.trim_end_matches('/');
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | '_' | ':' | '[' | ']' | '/');
     if host.is_empty() || !host.chars().all(plain) {
-        return wrong(format!("{text:?} is no endpoint"));
+        return wrong(format!("{text:?} is not a valid endpoint"));
     }
     Ok(format!("{scheme}://{host}"))
 }
@@ -214,19 +214,19 @@ mod tests {
     fn what_is_no_location_is_said_without_repeating_secrets() {
         for (text, word) in [
             ("", "empty"),
-            ("gs://bucket", "gs:// is not known"),
-            ("file://a", "whole path"),
-            ("s3://", "no name of a bucket"),
-            ("s3://a/b", "no name of a bucket"),
-            ("s3://bucket/a//b", "no prefix"),
-            ("s3://bucket/../b", "no prefix"),
-            ("s3://bucket/a b", "no prefix"),
+            ("gs://bucket", "gs:// is not supported"),
+            ("file://a", "absolute path"),
+            ("s3://", "not a valid bucket name"),
+            ("s3://a/b", "not a valid bucket name"),
+            ("s3://bucket/a//b", "not a valid prefix"),
+            ("s3://bucket/../b", "not a valid prefix"),
+            ("s3://bucket/a b", "not a valid prefix"),
             ("s3://bucket?endpoint=ftp://x", "begins with https://"),
             ("s3://bucket?region=", "is no region"),
             ("s3://bucket?allow_http=maybe", "is no allow_http"),
-            ("s3://key:hush@bucket/a", "do not belong into a URL"),
-            ("s3://bucket?endpoint=http://key:hush@host", "do not belong into an endpoint"),
-            ("s3://bucket?secret_access_key=hush", "is not known in a URL"),
+            ("s3://key:hush@bucket/a", "URL must not contain credentials"),
+            ("s3://bucket?endpoint=http://key:hush@host", "endpoint must not contain credentials"),
+            ("s3://bucket?secret_access_key=hush", "is not a parameter"),
         ] {
             let error = text.parse::<Location>().unwrap_err().to_string();
             assert!(error.contains(word) && !error.contains("hush"), "{text}: {error}");

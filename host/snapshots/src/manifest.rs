@@ -185,14 +185,14 @@ impl Manifest {
     fn check_names(&self, file: &str) -> Result<(), SnapshotError> {
         let wrong = |detail: String| Err(SnapshotError::Foreign { file: file.to_string(), detail });
         if !id::is_valid(&self.id) {
-            return wrong(format!("{:?} is no name of a snapshot", self.id));
+            return wrong(format!("{:?} is not a snapshot id", self.id));
         }
         for entry in &self.files {
             let path = Path::new(&entry.name);
             let plain = path.components().all(|part| matches!(part, Component::Normal(_)));
             let chunks = entry.bytes.div_ceil(self.chunk_bytes.max(1)) == entry.chunks.len() as u64;
             if !plain || !chunks || entry.name == FILE || entry.name.contains(['\\', '\0']) {
-                return wrong(format!("{:?} is no file of a snapshot", entry.name));
+                return wrong(format!("{:?} is not a valid name for a snapshot's file", entry.name));
             }
         }
         Ok(())

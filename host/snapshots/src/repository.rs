@@ -73,7 +73,7 @@ impl Repository {
             rows = manifest.rows,
             bytes = manifest.bytes(),
             place = snapshot.place(),
-            "a snapshot was made"
+            "created a snapshot"
         );
         Ok(snapshot)
     }

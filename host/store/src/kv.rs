@@ -197,7 +197,7 @@ pub trait KvBackend: KvRead {
 pub enum KvError {
     /// The disk is nearly full: nothing more is written, so that what is there stays readable. Passes by itself once
     /// there is space.
-    #[error("{low}; free some space on the disk of {path}: a node that runs goes on by itself")]
+    #[error("{low}; free some space on the disk of {path}, and a running node will accept writes again")]
     Low {
         /// How much there is.
         low: Low,
@@ -205,7 +205,7 @@ pub enum KvError {
         path: String,
     },
     /// See [`Generations::save_instead`](crate::Generations::save_instead).
-    #[error("the disk has no room for a checkpoint; free as much as the rows take")]
+    #[error("the disk has no space for a checkpoint; free at least the size of the rows")]
     NoCheckpoint,
     /// The operating system refused, or the disk is full in spite of what is kept free.
     #[error("{what} failed: {source}; check the disk and the permissions of the datastore directory")]
@@ -247,20 +247,22 @@ pub enum KvError {
         path: String,
     },
     /// A write or sync failed before, so no more writes are taken.
-    #[error("the rows take no more writes ({reason}); fix the disk and restart the node")]
+    #[error("the storage engine refuses further writes ({reason}); fix the disk and restart the node")]
     ReadOnly {
         /// What failed.
         reason: String,
     },
     /// Other rows took the place of those that counted, and after a power cut either may count.
-    #[error("nobody knows which rows count after a power cut: {source}; check the disk and restart the node")]
+    #[error(
+        "directory sync failed; a power loss could restore the previous data: {source}; check the disk and restart the node"
+    )]
     Undecided {
         /// The operating system's word.
         source: io::Error,
     },
     /// Another process has the datastore open.
     #[error(
-        "{path} is in use by another process; a datastore belongs to one at a time: stop that node first"
+        "{path} is in use by another process; stop that node first, or choose another datastore with --data"
     )]
     Locked {
         /// The directory.

@@ -141,7 +141,7 @@ impl std::fmt::Display for Low {
         let mib = |bytes: u64| bytes as f64 / f64::from(1 << 20);
         write!(
             f,
-            "the disk is nearly full: {:.1} MiB are free, and {:.1} MiB have to be",
+            "the disk is nearly full: {:.1} MiB are free, and {:.1} MiB are required",
             mib(self.free),
             mib(self.kept)
         )

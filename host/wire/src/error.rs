@@ -11,7 +11,7 @@ use thiserror::Error;
 pub enum WireError {
     /// The two nodes share no protocol version.
     #[error(
-        "no common protocol version: this node speaks {ours}, the peer {theirs}; update the older of the two nodes"
+        "no common protocol version: this node speaks {ours}, the peer {theirs}; upgrade the older of the two nodes"
     )]
     ProtocolMismatch {
         /// What the node that raised this speaks.
@@ -24,8 +24,8 @@ pub enum WireError {
     ClusterMismatch,
     /// The peer has this node's own key pair: a datastore was copied and both copies run.
     #[error(
-        "two processes run with one key pair, because a datastore was copied; both may write and their data stays exact, \
-         but they do not talk to each other: give each a datastore of its own"
+        "two processes run with one key pair, because a datastore was copied. Both can write without losing data, \
+         but they cannot connect to each other; give each its own datastore"
     )]
     SameNode,
     /// A batch was refused.
@@ -50,10 +50,10 @@ pub enum WireError {
     #[error("the node is shutting down")]
     Shutdown,
     /// The peer said nothing for a while, or something else before its hello.
-    #[error("the peer did not say hello")]
+    #[error("the peer did not send its hello message")]
     NoHello,
     /// The peer asks far more often than the protocol ever does.
-    #[error("too many requests; come back in {retry_after_ms} ms")]
+    #[error("too many requests; retry in {retry_after_ms} ms")]
     RateLimited {
         /// How long the peer is to stay away, in milliseconds.
         retry_after_ms: u64,

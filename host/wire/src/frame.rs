@@ -28,10 +28,10 @@ pub enum DecodeError {
         len: usize,
     },
     /// A type that this build does not know and that is not optional.
-    #[error("a message of type {0} that is not known here")]
+    #[error("a message has the unknown type {0}")]
     UnknownType(u16),
     /// A class that does not exist, or not the type's.
-    #[error("a message of type {kind} on stream class {class}, where it does not belong")]
+    #[error("a message of type {kind} is not allowed on stream class {class}")]
     WrongClass {
         /// The message's type.
         kind: u16,
@@ -39,7 +39,7 @@ pub enum DecodeError {
         class: u8,
     },
     /// A body that is not what its type says.
-    #[error("a message whose body is no good: {0}")]
+    #[error("a message has an invalid body: {0}")]
     Body(#[from] CodecError),
 }
 

@@ -213,7 +213,7 @@ impl Victim {
         let said = |node: &Node, words: &str| node.log().get(from..).is_some_and(|log| log.contains(words));
         let mut cuts = 0;
         self.node.start()?;
-        let began = until(|| said(&self.node, "their state is transferred"));
+        let began = until(|| said(&self.node, "starting a state transfer"));
         ensure!(began, "no transfer begins:\n{}", self.node.tail());
         while cuts < 5 {
             sleep(Duration::from_millis(random.up_to(100 + 200 * cuts)));
@@ -222,7 +222,7 @@ impl Victim {
             sleep(Duration::from_millis(random.up_to(2_000)));
             self.node.kill()?;
             others.iter().try_for_each(|other| other.signal("-CONT"))?;
-            let ended = said(&self.node, "state was transferred");
+            let ended = said(&self.node, "the state transfer is complete");
             self.node.start()?;
             if ended {
                 break;

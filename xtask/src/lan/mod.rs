@@ -12,7 +12,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 /// What a node logs when it takes a member for dead.
-const DEAD: &str = "a member is gone";
+const DEAD: &str = "a member is unreachable";
 
 /// Options of `cargo xtask lan`.
 #[derive(clap::Args)]

@@ -26,7 +26,7 @@ pub fn dns_srv() -> Result<()> {
     lan.says(4, "started")?;
     let flags = "--discovery dns-srv --discovery-name _numax._udp.shop.lan --discovery-server 10.0.0.4:53";
     let _nodes = nodes(&lan, &[flags; 3])?;
-    lan.says(1, "_numax._udp.shop.lan has no SRV records; it is tried again")?;
+    lan.says(1, "_numax._udp.shop.lan has no SRV records; retrying")?;
     drop(empty);
     let targets = (1..=4).map(|n| format!(" --srv-host=_numax._udp.shop.lan,n{n}.shop.lan,9000"));
     let hosts = (1..=3).map(|n| format!(" --host-record=n{n}.shop.lan,10.0.0.{n}"));
@@ -58,7 +58,7 @@ pub fn mdns_without_interface() -> Result<()> {
     )?;
     lan.run(1, "numax ca issue --data beside")?;
     let _beside = lan.spawn(1, "numax run --cluster shop --data beside --listen 0.0.0.0:9001")?;
-    lan.says(1, "there is no interface for multicast")?;
+    lan.says(1, "no network interface supports multicast")?;
     lan.until("the node beside it", [1], |host| Ok(lan.peers(host)?.len() == 1))?;
     lan.run(1, "ip addr add 10.0.0.1/24 dev eth0 && ip link set eth0 up")?;
     lan.until("both others", 1..=2, |host| Ok(lan.peers(host)?.len() == 2)).map(drop)

@@ -79,7 +79,7 @@ fn layouts(dev: &mut Foreground, a: &str, b: &str) -> Result<()> {
         ("hours", "33"),              // each counted once
         ("note", "Mine:"),            // still listed, without access
     ];
-    dev.says("with the others again")?;
+    dev.says("is reconnected")?;
     shows(a, &merged).and_then(|()| shows(b, &merged))
 }
 

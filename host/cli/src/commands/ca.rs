@@ -115,7 +115,7 @@ pub(crate) fn run(args: &CaArgs) -> Result<(), Failure> {
             hosts.iter().map(host).collect::<Result<Vec<_>, _>>()?;
             let options = IssueOptions { names: hosts.clone(), validity: validity(valid_for)? };
             if *other_cluster {
-                eprintln!("a node that runs goes on trusting the old authority until it is restarted");
+                eprintln!("warning: a running node trusts the old authority until it is restarted");
             }
             if let (Some(out), false) = (out, other_cluster) {
                 refuse_foreign_certificates(ca, out)?;
@@ -145,7 +145,7 @@ fn host(text: &String) -> Result<&String, Failure> {
     let name = text.strip_prefix("*.").unwrap_or(text);
     match text.parse::<IpAddr>().is_ok() || (name.len() <= 253 && name.split('.').all(label)) {
         true => Ok(text),
-        false => Err(Failure::usage(format!("--host: {text:?} is no host name and no address"))),
+        false => Err(Failure::usage(format!("--host: {text:?} is not a host name or an IP address"))),
     }
 }
 
@@ -178,8 +178,8 @@ fn same_cluster(authority: &Path, datastore: &Path, folder: &Path) -> Result<(),
         return Ok(());
     }
     Err(Failure::failed(format!(
-        "{} is certified by authority {old}, and {} is authority {new}: nothing is changed; --other-cluster moves \
-         the datastore, with all its data",
+        "{} is certified by authority {old}, but {} is authority {new}; nothing was changed. To move the \
+         datastore and all its data to that cluster, pass --other-cluster",
         datastore.display(),
         authority.display()
     )))
@@ -199,8 +199,8 @@ fn init(dir: &Path, name: &str, valid_for: &str, as_json: bool) -> Result<(), Fa
     }
     print(&format!("authority {id}"));
     eprintln!(
-        "{} holds the authority of this cluster: whoever has ca-key.pem can let nodes in, so keep it off the nodes\n\
-         next, for every node:  numax ca issue --ca {} --datastore DIR",
+        "{} holds the authority of this cluster. Anyone with ca-key.pem can add nodes, so keep it off the \
+         nodes\nnext, for every node:  numax ca issue --ca {} --datastore DIR",
         dir.display(),
         dir.display()
     );
@@ -221,7 +221,7 @@ fn issue_for(
     record::note(authority, issued.node, &format!("was certified for {}", request.display()));
     said(&issued, &paths, as_json);
     if !as_json {
-        eprintln!("next: put both files into the folder identity of that node's datastore");
+        eprintln!("next: copy both files into the `identity` folder of that node's datastore");
     }
     Ok(())
 }

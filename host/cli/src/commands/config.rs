@@ -78,7 +78,7 @@ fn init(file: &Path, force: bool) -> Result<(), Failure> {
     let mut new = match fs::File::create_new(file) {
         Err(error) if error.kind() != std::io::ErrorKind::AlreadyExists => return Err(failed(error)),
         Err(_) if force => fs::File::create(file).map_err(failed)?,
-        Err(_) => return Err(failed(std::io::Error::other("it exists; overwrite it with --force"))),
+        Err(_) => return Err(failed(std::io::Error::other("the file exists; overwrite it with --force"))),
         Ok(new) => new,
     };
     std::io::Write::write_all(&mut new, template().as_bytes()).map_err(failed)?;

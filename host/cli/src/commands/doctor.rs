@@ -37,7 +37,7 @@ pub(crate) fn run(as_json: bool) -> Result<(), Failure> {
     let needed = |finding: &&Finding| finding.of == here || finding.of == MACHINE;
     match findings.iter().filter(needed).filter(|finding| finding.found.is_err()).count() {
         0 => Ok(()),
-        _ => Err(Failure::failed("something that is needed here is missing; it is named above")),
+        _ => Err(Failure::failed("a required tool is missing; install the tools marked above")),
     }
 }
 

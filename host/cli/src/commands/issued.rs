@@ -18,7 +18,7 @@ pub(super) fn note(authority: &Path, node: NodeId, what: &str) {
     let (path, line) = (path(authority), format!("{node} {}\n", what.escape_debug()));
     let file = File::options().create(true).append(true).open(&path);
     if let Err(error) = file.and_then(|mut file| file.write_all(line.as_bytes())) {
-        eprintln!("warning: the node is not noted in {}: {error}", path.display());
+        eprintln!("warning: cannot record the node in {}: {error}", path.display());
     }
 }
 
@@ -32,7 +32,7 @@ pub(super) fn find(authority: &Path, id: &str) -> Result<(NodeId, Option<String>
     let node = node.parse().ok().filter(|_| found.all(|(other, _)| other == node));
     node.map(|node| (node, what)).ok_or_else(|| {
         format!(
-            "{id:?} is not a node id, nor the beginning of just one in {}; `numax peers` lists them",
+            "{id:?} is not a node id, or a unique prefix of one in {}; `numax peers` lists the ids",
             path.display()
         )
     })

@@ -117,7 +117,7 @@ fn backup(path: &Path, args: &MigrateArgs, options: &Options<'_>) -> Result<Repo
     }
     let converted = migrate_backup(path, &snapshots, options).map_err(|error| failed(path, error))?;
     let Some((migrated, snapshot)) = converted else {
-        let summary = format!("nothing to do: the backup has schema {SCHEMA}, which is this program's");
+        let summary = format!("nothing to do: the backup already has the current schema {SCHEMA}");
         return Ok(Report {
             summary,
             next: Vec::new(),
@@ -181,7 +181,9 @@ fn change_engine(dir: &Path, options: &Options<'_>) -> Result<Report, Failure> {
     let summary = match moved.rows {
         Some(rows) => format!("moved {rows} rows from {from} to {to}; both were compared"),
         None if from != to => format!("would move the rows from {from} to {to}"),
-        None => format!("nothing to do: engine {to}, schema {SCHEMA}, which is this program's"),
+        None => format!(
+            "nothing to do: the datastore already has the engine {to} and the current schema {SCHEMA}"
+        ),
     };
     let rows = moved.rows.unwrap_or(0);
     Ok(Report::new(summary, Migrated { schema_before: SCHEMA, engine_before: from, engine: to, rows }))
@@ -198,6 +200,6 @@ fn failed(path: &Path, error: UpgradeError) -> Failure {
 fn engine(name: &str) -> Result<Engine, Failure> {
     Engine::from_name(name).ok_or_else(|| {
         let known: Vec<&str> = Engine::ALL.into_iter().map(Engine::name).collect();
-        Failure::usage(format!("--to: `{name}` is no engine; write one of: {}", known.join(", ")))
+        Failure::usage(format!("--to: `{name}` is not an engine; use one of: {}", known.join(", ")))
     })
 }

@@ -49,7 +49,7 @@ pub(crate) fn run(args: &NewArgs) -> Result<(), Failure> {
     // A script expects no process to outlive the command, and nobody has asked to run code that was in the folder before.
     let wanted = args.prepare.unwrap_or_else(|| io::stdout().is_terminal() && fresh);
     if wanted && missing.is_empty() && prepare(&project.dir).is_ok() {
-        print("Its first build has begun in the background.");
+        print("Its first build has started in the background.");
     }
     let here = std::env::current_dir().is_ok_and(|here| here == project.dir);
     let go = if here { String::new() } else { format!("cd {} && ", args.dir.display()) };

@@ -67,7 +67,7 @@ pub(crate) fn compare(args: &NodeArgs) -> Result<(), Failure> {
 pub(crate) fn apply(args: &ModuleArgs, action: Action) -> Result<(), Failure> {
     let mut nodes = args.targets.nodes()?.into_iter();
     let result = nodes.try_for_each(|node| apply_on(&node, args, action));
-    nodes.for_each(|node| eprintln!("{} was not asked", node.display()));
+    nodes.for_each(|node| eprintln!("{} was skipped", node.display()));
     result
 }
 

@@ -66,11 +66,14 @@ pub(crate) fn run(args: &RepairArgs) -> Result<(), Failure> {
     }
     report.found.iter().for_each(|line| print(line));
     if report.done.is_empty() {
-        print("nothing had to be repaired");
+        print("nothing needed repair");
     }
     report.done.iter().for_each(|line| print(line));
     if report.left_out > 0 {
-        print(&format!("{} batches were left out, because others before them are lost", report.left_out));
+        print(&format!(
+            "{} batches were skipped, because batches that they depend on are lost",
+            report.left_out
+        ));
     }
     Ok(())
 }

@@ -101,10 +101,10 @@ pub(crate) fn invite(args: &InviteArgs) -> Result<(), Failure> {
     let authority = Authority::open(&args.ca).map_err(Failure::failed)?;
     match &options.cluster {
         Some(name) => eprintln!("inviting into the cluster `{name}`"),
-        None => eprintln!("inviting into a cluster without a name; if yours has one, give it with --cluster"),
+        None => eprintln!("inviting into an unnamed cluster; if your cluster has a name, pass --cluster"),
     }
     if options.peers.is_empty() {
-        eprintln!("without --peer, each new node has to be told where the cluster is");
+        eprintln!("you passed no --peer, so each new node needs its own --peer when it starts");
     }
     block_on(async {
         let mut invitation = Invitation::new(authority, options).await.map_err(Failure::failed)?;
@@ -113,7 +113,7 @@ pub(crate) fn invite(args: &InviteArgs) -> Result<(), Failure> {
             print(&format!("numax join {} --token {token}", invitation.address()));
         }
         if invitation.address().ip().is_unspecified() {
-            eprintln!("with this machine's address in the place of {}", invitation.address().ip());
+            eprintln!("replace {} with this machine's address", invitation.address().ip());
         }
         while let Some((from, result)) = invitation.serve().await {
             match result {
@@ -121,7 +121,7 @@ pub(crate) fn invite(args: &InviteArgs) -> Result<(), Failure> {
                     eprintln!("node {node} has joined from {}", from.ip());
                     issued::note(&args.ca, node, &format!("joined from {}", from.ip()));
                 }
-                Err(error) => eprintln!("{} has not joined: {error}", from.ip()),
+                Err(error) => eprintln!("{} could not join: {error}", from.ip()),
             }
         }
         match invitation.unused().len() {
@@ -142,7 +142,8 @@ pub(crate) fn join(args: &JoinArgs) -> Result<(), Failure> {
     let used = numax_replica::engine_of(&datastore).map_err(Failure::failed)?.is_some();
     if used && !args.with_data && !datastore.join(FOLDER).join(CERTIFICATE_FILE).exists() {
         return Err(Failure::failed(format!(
-            "{} was in use outside of this cluster, and its data would go to all nodes; name a new folder with --data, or say --with-data",
+            "{} was used outside this cluster, and its data would replicate to all nodes; name a new folder with \
+             --data, or pass --with-data",
             datastore.display()
         )));
     }
@@ -171,7 +172,7 @@ pub(crate) fn renew(args: &RenewArgs) -> Result<(), Failure> {
         .map_err(Failure::failed)?;
     let new = ca::inspect(&file).map_err(Failure::failed)?;
     print(&format!("node {}\nexpires {}", new.node, new.expires));
-    eprintln!("wrote {}; a node that runs with this file takes it by itself", file.display());
+    eprintln!("wrote {}; a running node reloads this file automatically", file.display());
     Ok(())
 }
 
@@ -183,7 +184,7 @@ pub(crate) fn revoke(args: &RevokeArgs) -> Result<(), Failure> {
     match record {
         Some(record) => eprintln!("that is the node which {record}"),
         None => eprintln!(
-            "warning: {} does not list this id; if it is mistyped, the node is still in",
+            "warning: {} does not list this id; if you mistyped it, the intended node is not revoked",
             issued::path(&args.ca).display()
         ),
     }
@@ -191,11 +192,15 @@ pub(crate) fn revoke(args: &RevokeArgs) -> Result<(), Failure> {
         Some(datastore) => {
             authority
                 .hand_revoked_to(datastore)
-                .map_err(|error| Failure::failed(format!("no node knows it yet: {error}")))?;
-            eprintln!("the node of {} passes it on to all others while it runs", datastore.display());
+                .map_err(|error| Failure::failed(format!("no node has the revocation yet: {error}")))?;
+            eprintln!(
+                "the node of {} forwards the revocation to all other nodes while it runs",
+                datastore.display()
+            );
         }
         None => eprintln!(
-            "no node knows it yet: copy {} into the folder identity of one node's datastore, or name one here with --data",
+            "no node has the revocation yet: copy {} into the `identity` folder of one node's datastore, or name \
+             a local datastore with --data",
             list.display()
         ),
     }
@@ -212,7 +217,7 @@ fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Fail
 
 pub(super) fn validity(text: &str) -> Result<Duration, Failure> {
     match parse_duration(text) {
-        Ok(Duration::ZERO) => Err(Failure::usage("--valid-for: a certificate must be valid for some time")),
+        Ok(Duration::ZERO) => Err(Failure::usage("--valid-for: the duration must be greater than zero")),
         Ok(validity) => Ok(validity),
         Err(wrong) => Err(Failure::usage(format!("--valid-for: {wrong}"))),
     }

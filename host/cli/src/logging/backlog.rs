@@ -102,7 +102,7 @@ fn catch_up() {
         let lines = std::mem::take(&mut backlog.dropped);
         drop(backlog);
         if lines > 0 {
-            tracing::warn!(lines, "the log is read too slowly, and lines were dropped");
+            tracing::warn!(lines, "log lines were dropped because the log's reader is too slow");
         }
         CHANGED.notify_all();
     }

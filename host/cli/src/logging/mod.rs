@@ -61,6 +61,8 @@ pub(crate) fn filter(level: LogLevel) -> Targets {
         .with_default(theirs)
         .with_target("h2", Level::ERROR)
         .with_target("wasmtime_wasi", Level::ERROR)
+        // It dumps every packet that a firewall rejects. The node reports the unreachable peer itself.
+        .with_target("quinn_udp", Level::ERROR)
         .with_target("numax", ours)
         .with_target("guest", ours)
         // `http.access_log` alone decides whether these events exist.
@@ -74,7 +76,7 @@ pub(crate) async fn follow(mut settings: watch::Receiver<NodeConfig>) {
     {
         let level = settings.borrow_and_update().log_level.value;
         if handle.reload(filter(level)).is_ok() {
-            tracing::debug!(%level, "the log goes on");
+            tracing::debug!(%level, "changed the log level");
         }
     }
 }
@@ -102,5 +104,6 @@ mod tests {
         let targets =
             ["h2::proto", "wasmtime_wasi::p1", "wasmtime_wasi_http::p2::error", "wasmtime::runtime"];
         assert_eq!(targets.map(warns), [false, false, false, true]);
+        assert!(!warns("quinn_udp"));
     }
 }

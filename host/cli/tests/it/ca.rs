@@ -8,7 +8,7 @@ fn an_authority_issues_for_datastores() {
     let made = run(folder.path(), &["ca", "init", "./ca", "--name", "test"]).expect(0, &["numax ca issue"]);
     let cluster = made.out.trim().strip_prefix("authority ").unwrap().to_owned();
     assert_eq!(cluster.len(), 64);
-    run(folder.path(), &["ca", "init", "./ca"]).expect(1, &["exists already"]);
+    run(folder.path(), &["ca", "init", "./ca"]).expect(1, &["already exists"]);
 
     let issued =
         run(folder.path(), &["ca", "issue", "--ca", "ca", "--datastore", "data", "--json"]).expect(0, &[]);
@@ -109,7 +109,7 @@ fn a_datastore_that_was_in_use_joins_only_when_told_to() {
         .expect(0, &[]);
     let token = format!("{0}.{0}.0", "0".repeat(32));
     let join = ["join", "127.0.0.1:1", "--token", &token];
-    run(folder.path(), &join).expect(1, &["its data would go to all nodes", "--with-data"]);
+    run(folder.path(), &join).expect(1, &["its data would replicate to all nodes", "--with-data"]);
     for more in ["--with-data", "--data=new"] {
         run(folder.path(), &[&join[..], &[more]].concat()).expect(1, &["cannot join at"]);
     }

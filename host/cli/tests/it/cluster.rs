@@ -50,17 +50,18 @@ fn a_node_is_invited_renewed_and_revoked_without_a_restart() {
 
     numax("run --data b --listen 127.0.0.1:0 --cluster blog").expect(1, &["cluster `shop`, not to `blog`"]);
     let mut b = Running::start(folder, "b", &words("run --data b --listen 127.0.0.1:0 --transport tcp"));
-    b.line("its certificate ends within 9 days");
-    prints(folder, "status --data b", "its certificate ends within 9 days");
-    assert!(prints(folder, "peers --data a", "certificate ends within 9d").contains("tcp"));
+    b.line("its certificate expires within 9 days");
+    prints(folder, "status --data b", "its certificate expires within 9 days");
+    assert!(prints(folder, "peers --data a", "certificate expires within 9d").contains("tcp"));
 
     assert_eq!(node_of(numax("ca renew --data b --valid-for 20d")), node);
-    prints(folder, "peers --data a", "certificate ends within 20d");
+    prints(folder, "peers --data a", "certificate expires within 20d");
 
     numax("ca revoke b").expect(2, &["is not a node id"]);
     numax(&format!("ca revoke {}", "0".repeat(64))).expect(0, &["does not list this id"]);
-    numax(&format!("ca revoke {}", &node[..8])).expect(0, &["joined from 127.0.0.1", "no node knows it yet"]);
-    numax(&format!("ca revoke {node} --data a")).expect(0, &["passes it on"]);
+    numax(&format!("ca revoke {}", &node[..8]))
+        .expect(0, &["joined from 127.0.0.1", "no node has the revocation yet"]);
+    numax(&format!("ca revoke {node} --data a")).expect(0, &["forwards the revocation"]);
     b.line("is revoked");
     prints(folder, "peers --data a", "revoked");
     prints(folder, "status --data b", "is revoked");
@@ -84,7 +85,7 @@ fn a_start_that_is_refused_leaves_the_datastore_as_it_was() {
     let numax = |line: &str| run(folder, &words(line));
     numax("run --data a --listen 0.0.0.0:0").expect(1, &["numax ca invite"]);
     assert!(!folder.join("a").exists());
-    numax("run --data b --listen 127.0.0.1:0 --discovery mdns").expect(2, &["name this one with --cluster"]);
+    numax("run --data b --listen 127.0.0.1:0 --discovery mdns").expect(2, &["pass --cluster"]);
 
     let _a = Running::start(folder, "a", &words("run --data a --listen 127.0.0.1:0 --peer 127.0.0.1:9"));
     prints(folder, "status --data a", "none of its peers is connected");
@@ -115,7 +116,7 @@ fn peers_and_allowed_peers_follow_their_files() {
     replace("a.toml", "[network]\nallowed_peers = []\n");
     b.line("list of allowed peers");
     replace("a.toml", "[network]\nallowed_peers = [\"b\"]\n");
-    a.line("the settings stay as they are");
+    a.line("keeping the previous settings");
     a.line("a.toml:2");
     replace("a.toml", "");
     a.line("`network.allowed_peers` has changed in a.toml; that needs a restart");
@@ -132,7 +133,7 @@ fn a_running_node_takes_live_settings_over_and_says_what_is_in_force() {
     prints(folder, "config show --running", "log_level = \"info\"  # default");
     let text = "observability.log_level = \"debug\"\nstorage.cache_rows = 1\nnetwork.allowed_peers = []\n";
     fs::write(folder.join("numax.toml"), text).unwrap();
-    node.line("the log goes on level=debug");
+    node.line("changed the log level level=debug");
     node.line("`storage.cache_rows` has changed in numax.toml; that needs a restart");
     prints(folder, "status", "`storage.cache_rows` has changed");
     let shown = prints(folder, "config show --running", "log_level = \"debug\"  # numax.toml:1");

@@ -18,7 +18,7 @@ fn a_datastore_moves_to_another_engine_and_back() {
     run(folder.path(), &["migrate", "--data", "data"]).expect(1, &["holds no datastore"]);
     datastore(folder.path(), &[]);
     let shown = run(folder.path(), &["migrate", "--data", "data"]).expect(0, &[]);
-    assert!(shown.out.contains("nothing to do: engine redb, schema 1"), "{}", shown.out);
+    assert!(shown.out.contains("already has the engine redb and the current schema 1"), "{}", shown.out);
     run(folder.path(), &["migrate", "--data", "data", "--to", "rocksdb"]).expect(2, &["redb, fjall, sled"]);
     for to in ["fjall", "sled", "redb"] {
         let moved = run(folder.path(), &["migrate", "--data", "data", "--to", to, "--json"]).expect(0, &[]);
@@ -59,7 +59,7 @@ fn a_damaged_datastore_is_repaired() {
     run(folder.path(), &["repair", "--data", "data"]).expect(1, &["holds no datastore"]);
     datastore(folder.path(), &[]);
     let well = run(folder.path(), &["repair", "--data", "data"]).expect(0, &[]);
-    assert!(well.out.contains("nothing had to be repaired"), "{}", well.out);
+    assert!(well.out.contains("nothing needed repair"), "{}", well.out);
     let log = folder.path().join("data/log");
     for entry in fs::read_dir(log).unwrap() {
         fs::remove_file(entry.unwrap().path()).unwrap();

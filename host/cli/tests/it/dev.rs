@@ -56,7 +56,7 @@ fn a_save_reaches_the_page_and_a_mistake_leaves_the_last_version() {
     let (main, shop) = (folder.path().join("shop/main.go"), folder.path().join("shop"));
     let text = fs::read_to_string(&main).unwrap();
     fs::write(&main, text.replace("return all,", "retrun all,")).unwrap();
-    dev.line("main.go changed: not built, and the last version goes on");
+    dev.line("main.go changed: not built; the previous version keeps running");
     dev.line("main.go:28");
     assert!(ask(address, "GET /items").ends_with("[\"tea\"]"), "the last version is gone");
 
@@ -65,7 +65,7 @@ fn a_save_reaches_the_page_and_a_mistake_leaves_the_last_version() {
     fs::write(&main, counts).unwrap();
     let denied = until(address, "GET /items", "HTTP/1.1 403");
     assert!(denied.contains("data-version"), "the page of an error does not renew itself: {denied}");
-    dev.line("p allows it");
+    dev.line("Press p to add this");
     let mut policy = fs::File::options().append(true).open(shop.join("policy.toml")).unwrap();
     policy.write_all(b"maps = [\"by hand\"]\n").unwrap();
     keys.write_all(b"p").unwrap();
@@ -113,7 +113,7 @@ fn nodes_share_and_one_that_is_cut_off_catches_up() {
     until(&nodes[1], "GET /items", "[\"bread\",\"tea\"]");
 
     keys.write_all(b"2").unwrap();
-    dev.line("node 2 is with the others again");
+    dev.line("node 2 is reconnected");
     nodes.iter().for_each(|node| drop(until(node, "GET /items", "[\"bread\",\"milk\",\"tea\"]")));
     dev.signal("INT");
     dev.end().expect(0, &[]);
@@ -305,11 +305,11 @@ fn all_that_a_module_in_javascript_is_made_of_is_followed() {
     write("../beside.js", "export default 'due';");
     until(address, "GET /words", "uno due");
     write("numax.toml", "[netwrok]\n");
-    dev.line("the last settings stay");
+    dev.line("keeping the previous settings");
 
     write("main.js", &main("every(1000, () => {});").replace("{ env }", "{ env, every }"));
     dev.line("would never be called");
-    dev.line("does not run, and the last version goes on");
+    dev.line("is not running; the previous version keeps running");
     keys.write_all(b"2").unwrap();
     dev.line("node 2 has no module until the next save");
     until(address, "GET /words", "uno due");

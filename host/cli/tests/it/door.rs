@@ -140,7 +140,7 @@ fn a_watched_module_follows_its_files() {
     std::fs::write(&policy, &text).unwrap();
     node.line("reloaded module=\"web\"");
     std::fs::write(&policy, text.replace("version", "vresion")).unwrap();
-    node.line("web was not reloaded, and the old version goes on");
+    node.line("web was not reloaded, and the old version keeps running");
     let modules = json(folder, &["modules", "--data", "d", "--json"]);
     assert_eq!((&modules[0]["state"], &modules[0]["reloads"]), (&"running".into(), &1.into()));
     node.signal("TERM");
@@ -168,7 +168,7 @@ fn a_command_runs_on_the_node_that_has_its_datastore() {
     let both = |count: u64| {
         let printed = ask("print 0", &["--print-gcounter", "a"]).expect(0, &["an error"]);
         assert_eq!(printed.out, format!("{}\na = {count}\n", "o".repeat(100_000)));
-        ask("print 1", &[]).expect(4, &["job ended with exit code 1"]);
+        ask("print 1", &[]).expect(4, &["job exited with code 1"]);
     };
     both(1);
     let mut node = node(folder, "d");
@@ -314,5 +314,5 @@ fn a_module_of_the_command_line_has_the_guarantee_of_its_entry() {
     let facts = Running::start(folder, "facts", &["modules", "--json", "--data", "d"]).end();
     assert!(facts.out.replace(' ', "").contains("\"guaranteed\":300"), "{}", facts.out);
     node.signal("TERM");
-    node.end().expect(0, &["guarantee_percent = 40 keeps room that nobody can use"]);
+    node.end().expect(0, &["guarantee_percent = 40 reserves capacity that the module cannot use"]);
 }

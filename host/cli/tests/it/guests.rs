@@ -103,7 +103,7 @@ fn a_module_that_does_not_start_ends_the_node_only_if_it_is_alone() {
     node.line("error: reactor: the guest's init failed: no shelf");
     let (answer, _open) = ask(&mut node, "POST /hold");
     assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
-    node.line("it starts again");
+    node.line("the module failed; restarting it");
     node.signal("TERM");
     node.end().expect(0, &[]);
 }
@@ -252,7 +252,7 @@ fn the_log_names_a_route_that_lies_within_another_module_s() {
     }
     let args = ["run", "web.wasm", "shop.wasm", "till.wasm", "--http", "127.0.0.1:0"];
     Running::start(folder.path(), "node", &args)
-        .line("till gets the requests for /shop/pay, although shop has /shop/*");
+        .line("till receives the requests for /shop/pay, which is within the route /shop/* of shop");
 }
 
 #[test]
@@ -347,7 +347,9 @@ fn no_folder_is_given_that_will_have_the_key_or_lets_a_module_change_its_policy(
     run(folder.path(), &["check", "web.wasm"]).expect(0, &["would show it the datastore", "network.serve"]);
     fs::write(folder.path().join("web.policy.toml"), "capabilities.fs = [{ host = 'no', guest = '/a' }]")
         .unwrap();
-    assert!(run(folder.path(), &["check", "web.wasm", "--json"]).out.contains("there is no folder"));
+    assert!(
+        run(folder.path(), &["check", "web.wasm", "--json"]).out.contains("the policy grants the folder")
+    );
 }
 
 #[test]
@@ -372,7 +374,7 @@ fn a_module_keeps_its_folder_over_a_restart_for_as_long_as_it_wants_it() {
     fs::write(folder.path().join("web.policy.toml"), reads).unwrap();
     says("web.wasm", "listening on");
     grant("web", "files");
-    says("web.wasm", "can put something in its place");
+    says("web.wasm", "could replace");
     says("shop.wasm", "listening on");
     grant("web", "web");
     says("web.wasm", "listening on");
@@ -384,7 +386,7 @@ fn a_module_keeps_its_folder_over_a_restart_for_as_long_as_it_wants_it() {
     grant("shop", "shop");
     says("web.wasm", "listening on");
     grant("shop", "files/shop");
-    says("shop.wasm", "can put something in its place");
+    says("shop.wasm", "could replace");
     says("web.wasm", "listening on");
 }
 
@@ -506,5 +508,5 @@ fn a_long_failure_is_not_repeated_whole() {
     let mut node =
         Running::start(folder.path(), "node", &["run", "web.wasm", "reactor.wasm", "--http", "127.0.0.1:0"]);
     node.line("has the rest");
-    assert!(node.line("it starts again").len() < 5000);
+    assert!(node.line("the module failed; restarting it").len() < 5000);
 }

@@ -145,7 +145,7 @@ fn what_is_there_stays_and_what_is_missing_is_added() {
 fn names_and_languages_that_cannot_be_say_what_can() {
     let folder = tempfile::tempdir().unwrap();
     for (line, words) in [
-        ("new Shop --lang go", "`Shop` cannot be the name of a module"),
+        ("new Shop --lang go", "`Shop` is not a valid module name"),
         ("new Shop --lang go", "Take for example shop"),
         ("new 7up --lang go", "Take for example my-7up"),
         ("new a_b..c --lang go", "Take for example a-b-c"),

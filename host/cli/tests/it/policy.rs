@@ -15,7 +15,7 @@ fn init_writes_what_validate_takes() {
     let made = run(folder.path(), &["policy", "init", "app.wasm"]).expect(0, &[]);
     assert_eq!(made.out.trim(), "app.policy.toml");
     run(folder.path(), &["policy", "validate", "app.policy.toml"]).expect(0, &["valid, 0 grants"]);
-    run(folder.path(), &["policy", "init", "app.wasm"]).expect(1, &["is there already", "--force"]);
+    run(folder.path(), &["policy", "init", "app.wasm"]).expect(1, &["already exists", "--force"]);
     run(folder.path(), &["policy", "init", "app.wasm", "--force", "--grant-all"]).expect(0, &["warning"]);
 }
 

@@ -96,7 +96,7 @@ fn a_datastore_of_another_format_is_left_alone() {
     let meta = folder.path().join("d/meta.json");
     let text = fs::read_to_string(&meta).unwrap();
     fs::write(&meta, text.replace("\"format\": 1", "\"format\": 77")).unwrap();
-    run(folder.path(), &values).expect(1, &["schema 77", "reads and writes schema 1"]);
+    run(folder.path(), &values).expect(1, &["schema 77", "supports schema 1"]);
     fs::write(&meta, &text).unwrap();
 
     // The version stands behind the eight bytes of the magic.
@@ -131,9 +131,13 @@ fn a_run_that_repeats_lets_nothing_in_from_outside() {
         (&["--deterministic"], 2, &["--seed <N>"]),
         (&["--seed", "1"], 2, &["--deterministic"]),
         (&["--deterministic", "--seed", "x"], 2, &["'x'"]),
-        (&["--deterministic", "--seed", "1", "--listen", "127.0.0.1:0"], 2, &["no listener", "--listen"]),
-        (&["--deterministic", "--seed", "1", "--peer", "127.0.0.1:1"], 2, &["no peer", "--peer"]),
-        (&["--deterministic", "--seed", "1", "--http", "127.0.0.1:0"], 2, &["no listener", "--http"]),
+        (
+            &["--deterministic", "--seed", "1", "--listen", "127.0.0.1:0"],
+            2,
+            &["listeners or peers", "--listen"],
+        ),
+        (&["--deterministic", "--seed", "1", "--peer", "127.0.0.1:1"], 2, &["listeners or peers", "--peer"]),
+        (&["--deterministic", "--seed", "1", "--http", "127.0.0.1:0"], 2, &["listeners or peers", "--http"]),
         (&["--deterministic", "--seed", "1", "--input", "none"], 1, &["none"]),
         (&["--deterministic", "--seed", "1", "--input", "bad.jsonl"], 2, &["line 3 of bad.jsonl", "`path`"]),
         (&["--deterministic", "--seed", "1", "--input", "back.jsonl"], 2, &["line 2", "goes back"]),

@@ -51,8 +51,8 @@ impl Folder {
 #[test]
 fn whatever_is_changed_after_signing_is_refused() {
     let folder = Folder::new();
-    folder.numax("run app.wasm --require-signature true").expect(3, &[SIGNATURE, "there is none"]);
-    folder.numax("policy verify app.wasm").expect(3, &["there is none"]);
+    folder.numax("run app.wasm --require-signature true").expect(3, &[SIGNATURE, "it does not exist"]);
+    folder.numax("policy verify app.wasm").expect(3, &["it does not exist"]);
     folder.numax("policy sign app.wasm --serial 5").expect(0, &[]);
     folder.numax("run app.wasm --require-signature true").expect(0, &[]);
     let signature = folder.read(SIGNATURE);
@@ -92,11 +92,11 @@ fn an_older_signed_policy_cannot_be_put_back() {
     folder
         .numax("policy sign app.wasm --serial 2 --data other --key .numax/data/identity/key.pem")
         .expect(0, &[]);
-    folder.verdict(3, &["greater serial"]);
+    folder.verdict(3, &["higher serial"]);
     folder.numax("policy sign app.wasm").expect(0, &[]);
     folder.verdict(0, &[]);
     fs::remove_file(folder.0.path().join(SIGNATURE)).unwrap();
-    folder.numax("run app.wasm").expect(0, &["it was signed before"]);
+    folder.numax("run app.wasm").expect(0, &["the module was signed before"]);
 }
 
 #[test]
@@ -143,7 +143,7 @@ fn a_running_node_verifies_reloads_and_commands() {
     while folder.numax("modules").code != Some(0) {
         node.alive();
     }
-    folder.numax("run app.wasm").expect(3, &["there is none"]);
+    folder.numax("run app.wasm").expect(3, &["it does not exist"]);
     folder.write("web.policy.toml", folder.read("web.policy.toml") + "time = true");
     folder.numax("reload web").expect(3, &["the policy has changed"]);
     let shows_refusal = |command| folder.numax(command).out.contains("the policy has changed");
@@ -163,7 +163,7 @@ fn a_running_node_stops_trusting_a_key_that_is_taken_from_its_file() {
     let mut node = Running::start(folder.0.path(), "node", &["run", "web.wasm", "--http", "127.0.0.1:0"]);
     node.line("listening on");
     folder.write("numax.toml", "policy.trusted_keys = []\n[[module]]\npath = 'web.wasm'");
-    node.line("is in force");
+    node.line("applied `");
     node.line("a [[module]] has changed");
     while folder.numax("modules").code != Some(0) {
         node.alive();

@@ -30,7 +30,7 @@ fn a_stopped_datastore_is_saved_put_back_and_carried_to_another_node() {
     stopped_node(at, "data");
 
     run(at, &["snapshot", "export", id, "x.numaxpak", "--data", "data"]).expect(0, &[]);
-    run(at, &["snapshot", "export", id, "x.numaxpak", "--data", "data"]).expect(1, &["exists already"]);
+    run(at, &["snapshot", "export", id, "x.numaxpak", "--data", "data"]).expect(1, &["already exists"]);
     let import = ["snapshot", "import", "x.numaxpak", "--data", "other", "--storage", "redb"];
     let next = format!("numax snapshot restore {id} --data other\n");
     let imported = run(at, &import).expect(0, &[&next]).out;
@@ -45,9 +45,9 @@ fn a_stopped_datastore_is_saved_put_back_and_carried_to_another_node() {
     stopped_node(at, "other");
     // Straight from the other's folder, too.
     let path = format!("data/snapshots/{id}");
-    run(at, &["snapshot", "restore", &path, "--data", "third"]).expect(0, &["of another node"]);
+    run(at, &["snapshot", "restore", &path, "--data", "third"]).expect(0, &["from another node"]);
     for there in ["data/snapshots/latest", &path[..path.len() - 4]] {
-        run(at, &["snapshot", "restore", there, "--data", "third"]).expect(0, &["of another node"]);
+        run(at, &["snapshot", "restore", there, "--data", "third"]).expect(0, &["from another node"]);
     }
     let missing = ["snapshot", "restore", "data/nothing/latest", "--data", "third"];
     run(at, &missing).expect(1, &["there is no snapshot latest in data/nothing"]);
@@ -101,7 +101,7 @@ fn a_running_node_makes_snapshots_when_asked_and_by_itself() {
     node.line("an old snapshot was removed");
     node.signal("TERM");
     let ended = node.end();
-    assert!(ended.code == Some(0) && !ended.err.contains("no snapshot was made"), "{}", ended.err);
+    assert!(ended.code == Some(0) && !ended.err.contains("cannot create the"), "{}", ended.err);
     let listed = json(&run(at, &["snapshot", "list", "--snapshots", "kept", "--json"]).expect(0, &[]).out);
     assert!(listed.as_array().unwrap().len() >= 2, "{listed}");
 }

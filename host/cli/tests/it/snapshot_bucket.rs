@@ -35,7 +35,7 @@ fn a_node_keeps_its_snapshots_in_a_bucket_and_another_begins_with_one() {
     let made = json(&numax(&["snapshot", "create", "--json"]).expect(0, &[]).out);
     let id = made["id"].as_str().unwrap();
     assert_eq!(made["path"], format!("s3://{}/node-1/{id}", S3Server::BUCKET));
-    numax(&["snapshot", "restore", "latest"]).expect(0, &["is the state of this snapshot now"]);
+    numax(&["snapshot", "restore", "latest"]).expect(0, &["was restored from this snapshot"]);
 
     // Another datastore, by the URL alone.
     let one = url.replacen("node-1", &format!("node-1/{id}"), 1);
@@ -50,5 +50,5 @@ fn a_node_keeps_its_snapshots_in_a_bucket_and_another_begins_with_one() {
     assert!(!refused.err.contains("hush"), "{}", refused.err);
     let plain = url.replace("&allow_http=true", "");
     numax(&["snapshot", "list", "--snapshots", &plain]).expect(1, &["without encryption", "allow_http=true"]);
-    numax(&["snapshot", "list", "--snapshots", "gs://backups"]).expect(2, &["gs:// is not known"]);
+    numax(&["snapshot", "list", "--snapshots", "gs://backups"]).expect(2, &["gs:// is not supported"]);
 }

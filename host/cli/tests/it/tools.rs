@@ -99,7 +99,7 @@ fn wrong_input_gets_one_clear_error() {
         (&["keys", "\\x", "--data", "a"], 2, &["PREFIX"]),
         (&["diff", "a"], 2, &["<B>"]),
         (&["diff", "a", "none"], 2, &["none holds no datastore"]),
-        (&["diff", "a", "a", "--family", "x"], 2, &["no family"]),
+        (&["diff", "a", "a", "--family", "x"], 2, &["not a family"]),
         (&["diff", "a", "a", "--scratch", "none"], 2, &["scratch directory in none"]),
         (&["log"], 2, &["export"]),
         (&["log", "export", "--data", "none"], 1, &["none"]),
@@ -107,8 +107,8 @@ fn wrong_input_gets_one_clear_error() {
         (&["log", "export", "--data", "a", "--origin", "xyz"], 2, &["--origin xyz"]),
         (&["log", "export", "--data", "a", "--seq", "5..1"], 2, &["--seq 5..1"]),
         (&["replay", "none", "new"], 1, &["none does not exist"]),
-        (&["replay", "notes.txt", "new"], 1, &["line 1", "no JSON object"]),
-        (&["replay", "photos", "new"], 1, &["photos does not lead to a state"]),
+        (&["replay", "notes.txt", "new"], 1, &["line 1", "not a JSON object"]),
+        (&["replay", "photos", "new"], 1, &["cannot replay photos"]),
         (&["replay", "log.jsonl", "a"], 1, &["a is there already"]),
         (&["replay", "log.jsonl", "new", "--storage", "x"], 2, &["`x` is no engine", "redb"]),
     ];
@@ -161,7 +161,7 @@ fn a_planted_divergence_is_found_by_the_guide() {
         "counters demo:visits, origin aaaaaaaa",
         "A: total 27",
         "B: total 28",
-        "B has lost rows, or has wrong ones",
+        "B has missing or wrong rows",
     ] {
         assert!(found.contains(words), "{words:?} is not in:\n{found}");
     }
@@ -197,7 +197,7 @@ fn a_node_that_is_behind_is_called_so() {
     datastore(folder.path(), "a", "redb", 4);
     datastore(folder.path(), "b", "fjall", 6);
     let found = run(folder.path(), &["diff", "a", "b"]).expect(1, &[]).out;
-    for words in ["A is behind B", "A lacks 2 batches of aaaaaaaa", "no fault"] {
+    for words in ["A is behind B", "A lacks 2 batches of aaaaaaaa", "not an error"] {
         assert!(found.contains(words), "{words:?} is not in:\n{found}");
     }
 }

@@ -23,7 +23,7 @@ fn wrong_usage_ends_with_two() {
         (&["run"], &["nothing to run", "numax build"]),
         (&["run", "a.wasm", "--durability", "fsinc"], &["--durability", "`fsync`"]),
         (&["run", "a.wasm", "--listen", "example.com:1"], &["--listen", "IP:PORT"]),
-        (&["run", "a.wasm", "b.wasm", "--policy", "p.toml"], &["--policy is for one module"]),
+        (&["run", "a.wasm", "b.wasm", "--policy", "p.toml"], &["--policy applies to one module"]),
         (&["run", "a.wasm", "--env", "novalue"], &["NAME=VALUE"]),
         (&["build", "."], &["not a guest project"]),
         (&["ca", "init", "x", "--valid-for", "long"], &["--valid-for", "30s"]),

@@ -50,7 +50,7 @@ impl Cluster {
         if hello.node != authenticated {
             return Err(WireError::NotAuthorized {
                 detail: format!(
-                    "the peer calls itself {}, its certificate says {}",
+                    "the peer's hello names node {}, but its certificate names {}",
                     hello.node.short(),
                     authenticated.short()
                 ),

@@ -313,7 +313,7 @@ impl Cluster {
             _ if !state.ready() => self.refuse(link, WireError::NoHello, fx),
             Message::Hello(hello) => {
                 if state.hello.as_ref() != Some(&hello) {
-                    self.malformed(link, "a second hello that differs from the first".into(), fx);
+                    self.malformed(link, "the peer sent a second, different hello".into(), fx);
                 }
             }
             Message::Members(message) => self.tell_members(swim::Event::Message { peer, message }, fx),

@@ -193,7 +193,7 @@ impl Cluster {
         state.ingesting = state.ingesting.saturating_sub(bytes);
         let (gained, waits) = match outcome {
             Ok(Ingested { malformed: 1.., .. }) => {
-                let detail = "one of your batches cannot be read".to_string();
+                let detail = "the peer sent a batch that cannot be decoded".to_string();
                 return self.refuse(link, WireError::OpRejected { detail }, fx);
             }
             // Its log is of no more use than one that does not reach back.
@@ -233,7 +233,7 @@ fn unpack_all(batches: &mut [Bytes], aliases: &[Origin]) -> Result<(Vec<BatchHea
         *batch = unpack(std::mem::take(batch), aliases).map_err(|error| format!("a batch: {error}"))?;
         bytes += batch.len();
         if bytes > MAX_FRAME {
-            return Err(format!("batches of more than {MAX_FRAME} bytes at once"));
+            return Err(format!("the peer pushed more than {MAX_FRAME} bytes of batches at once"));
         }
         headers.push(BatchHeader::peek(batch).map_err(|error| format!("a batch: {error}"))?);
     }

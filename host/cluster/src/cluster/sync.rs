@@ -177,7 +177,7 @@ impl Cluster {
         fx: &mut Vec<Effect>,
     ) {
         if id == 0 || id > self.last_request {
-            return self.malformed(link, "an answer to what nobody asked".into(), fx);
+            return self.malformed(link, "the peer sent a response without a request".into(), fx);
         }
         let Some(state) = self.links.get_mut(&link) else { return };
         if let Some(asked) = state.asked.as_mut().filter(|asked| asked.id == id) {

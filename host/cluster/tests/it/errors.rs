@@ -58,7 +58,7 @@ fn who_floods_with_requests_is_told_when_to_come_back_and_others_are_served() {
             node.pass(10);
         }
         let error = (3_000..4_001).find_map(|id| closed(&node.frame(2, request(id)))).unwrap();
-        assert_eq!(error.to_string(), "too many requests; come back in 5000 ms");
+        assert_eq!(error.to_string(), "too many requests; retry in 5000 ms");
         assert!(matches!(node.frame(3, Message::Digest(vec![7]))[..], [Effect::Send { .. }]));
     }
 }

@@ -20,10 +20,10 @@ pub enum EditError {
         index: u32,
     },
     /// This client has inserted as much as can be numbered.
-    #[error("the text was edited too often on this node; copy it to a new key")]
+    #[error("the text has reached this node's limit on edits; copy it to a new key")]
     WornOut,
     /// An update of others needs what is not here.
-    #[error("the update builds on edits that this text does not have; send one that also holds those")]
+    #[error("the update builds on edits that this text does not have; send an update that includes them")]
     Missing,
     /// An update of others has units in this node's name which it never wrote.
     #[error("the update holds edits in this node's name that it did not make")]
@@ -32,7 +32,9 @@ pub enum EditError {
     #[error("the text holds other edits under the ids of this update; open it anew in the editor")]
     Contested,
     /// An update of others has an item between units that cannot have stood side by side.
-    #[error("the update inserts between units that never were neighbours; no Yjs editor writes that")]
+    #[error(
+        "the update inserts between characters that were never adjacent; Yjs editors do not produce such updates"
+    )]
     NoNeighbours,
     /// An update is none.
     #[error(transparent)]

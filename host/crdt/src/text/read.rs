@@ -38,13 +38,13 @@ pub(super) const GAP: u8 = 10;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum UpdateError {
     /// The bytes end within something, or something follows after their end.
-    #[error("the bytes are no Yjs update (version 1): cut or continued at byte {at}")]
+    #[error("the bytes are not a Yjs update (version 1): unexpected end or trailing data at byte {at}")]
     Cut {
         /// Where.
         at: usize,
     },
     /// A value that is never written.
-    #[error("the bytes are no Yjs update (version 1): {what} at byte {at} makes no sense")]
+    #[error("the bytes are not a Yjs update (version 1): invalid {what} at byte {at}")]
     Malformed {
         /// What was being read.
         what: &'static str,

@@ -89,9 +89,9 @@ fn what_is_not_plain_text_is_refused_by_name() {
         let error = update(hex).unwrap_err().to_string();
         assert!(error.contains(why), "{hex}: {error}");
     };
-    refused("", "cut or continued at byte 0");
-    refused("0000 00", "cut or continued at byte 2");
-    refused("01 01 01 00 04 01 04 74657874 02 68", "cut or continued");
+    refused("", "unexpected end or trailing data at byte 0");
+    refused("0000 00", "unexpected end or trailing data at byte 2");
+    refused("01 01 01 00 04 01 04 74657874 02 68", "unexpected end or trailing data");
     refused("01 01 01 00 04 01 03 666f6f 01 68 00", "another name");
     refused("01 01 01 00 04 00 01 00 01 68 00", "nested types");
     refused("01 01 01 00 00 05 00", "collected");

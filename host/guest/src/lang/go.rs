@@ -70,7 +70,7 @@ impl Toolchain for Go {
             .arg("-o")
             .arg(&core)
             .arg(".");
-        ctx.run(&mut go, "Repair what the compiler names above and build again.")?;
+        ctx.run(&mut go, "Fix the compiler errors above and build again.")?;
         ctx.step("make the component");
         let bytes = fs::read(&core).map_err(BuildError::io("read", &core))?;
         let unfit = |error: Error| BuildError::Component { file: core.clone(), detail: error.to_string() };
@@ -89,7 +89,7 @@ fn refuse_own_server(project: &Project) -> Result<(), BuildError> {
     let calls =
         |name: &str| text.lines().filter_map(|line| line.split("//").next()).any(|code| code.contains(name));
     if calls(".ListenAndServe(") && !calls("onhttp.Handle(") && !text.contains("//go:build") {
-        let detail = "the node listens, not the module: write onhttp.Handle(mux) in the place of ListenAndServe, and let main return";
+        let detail = "a module cannot listen on a port: replace ListenAndServe with onhttp.Handle(mux), and let main return";
         return Err(BuildError::Manifest { file, detail: detail.into() });
     }
     Ok(())
@@ -118,7 +118,7 @@ impl Program {
         let mut list = go(project)?;
         // With -e, it is the build that reports a missing package.
         list.args(["list", "-e", "-deps", "-f", template, "."]);
-        let text = ctx.ask(&mut list, "Repair the project's go.mod or its packages and build again.")?;
+        let text = ctx.ask(&mut list, "Fix the project's go.mod or its packages and build again.")?;
         let mut program = Program::default();
         for line in text.lines() {
             match line.split_once(' ') {
@@ -159,10 +159,10 @@ impl GoMod {
     fn of(project: &Project, ctx: &mut BuildCtx<'_>) -> Result<Self, BuildError> {
         let mut edit = go(project)?;
         edit.args(["mod", "edit", "-json"]);
-        let json = ctx.ask(&mut edit, "Repair the project's go.mod and build again.")?;
+        let json = ctx.ask(&mut edit, "Fix the project's go.mod and build again.")?;
         serde_json::from_str(&json).map_err(|e| BuildError::Manifest {
             file: project.dir.join("go.mod"),
-            detail: format!("go mod edit printed something that cannot be read: {e}"),
+            detail: format!("cannot parse the output of go mod edit: {e}"),
         })
     }
 

@@ -111,7 +111,7 @@ impl Toolchain for JavaScript {
 fn read_report(path: &Path) -> Result<Report, BuildError> {
     let text = fs::read(path).map_err(BuildError::io("read", path))?;
     serde_json::from_slice(&text)
-        .map_err(|e| BuildError::Wit(format!("the report of the bundler cannot be read: {e}")))
+        .map_err(|e| BuildError::Wit(format!("cannot parse the bundler's report: {e}")))
 }
 
 /// Notes the sources that lie neither in the SDK nor in an installed package.

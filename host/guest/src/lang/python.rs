@@ -76,7 +76,7 @@ impl Toolchain for Python {
             "exclude": manifest.exclude,
         });
         prepare.arg(rules.to_string());
-        ctx.run(&mut prepare, "Repair what is named above and build again.")?;
+        ctx.run(&mut prepare, "Fix the errors above and build again.")?;
         let text = fs::read_to_string(&file).map_err(BuildError::io("read", &file))?;
         let mut report: Report = serde_json::from_str(&text).map_err(internal)?;
         for warning in &report.warnings {

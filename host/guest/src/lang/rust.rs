@@ -49,7 +49,7 @@ impl Toolchain for Rust {
         // What is wrong, and not what goes well.
         cargo.args(["build", "--release", "--target", TARGET, "--quiet"]);
         cargo.args(["--color", if ctx.colour() { "always" } else { "never" }]);
-        ctx.run(&mut cargo, "Repair what the compiler names above and build again.")?;
+        ctx.run(&mut cargo, "Fix the compiler errors above and build again.")?;
         if let Some(Err(error)) = seed.map(|seed| seed.keep(project, &meta, ctx)) {
             tracing::debug!(%error, "the next project compiles its packages itself");
         }
@@ -75,7 +75,7 @@ fn version(project: &Project, ctx: &mut BuildCtx<'_>) -> Result<String, BuildErr
 fn add_target(project: &Project, ctx: &mut BuildCtx<'_>) -> Result<(), BuildError> {
     let mut rustc = Command::new(RUSTC.find()?);
     rustc.current_dir(&project.dir).args(["--print", "target-libdir", "--target", TARGET]);
-    let libdir = ctx.ask(&mut rustc, "This Rust does not know wasm32-wasip2; update it.")?;
+    let libdir = ctx.ask(&mut rustc, "This Rust version does not support wasm32-wasip2; update it.")?;
     if Path::new(libdir.trim()).is_dir() {
         return Ok(());
     }
@@ -121,11 +121,11 @@ impl Metadata {
         command.args(["metadata", "--format-version", "1", "--filter-platform", TARGET, "--quiet"]);
         let json = ctx.ask(
             &mut command,
-            "Repair the project's Cargo.toml and build again. Its first build needs the network.",
+            "Fix the project's Cargo.toml and build again. The first build needs network access.",
         )?;
         serde_json::from_str(&json).map_err(|e| BuildError::Manifest {
             file: project.dir.join("Cargo.toml"),
-            detail: format!("cargo metadata printed something that cannot be read: {e}"),
+            detail: format!("cannot parse the output of cargo metadata: {e}"),
         })
     }
 
@@ -137,7 +137,7 @@ impl Metadata {
             .packages
             .iter()
             .find(|p| p.manifest_path == manifest)
-            .ok_or_else(|| wrong("it describes no package; name the folder of one: numax build DIR"))?;
+            .ok_or_else(|| wrong("it defines no package; name a package's folder: numax build DIR"))?;
         let of = |kind: &str| -> Vec<&Target> {
             package.targets.iter().filter(|t| t.crate_types.iter().any(|c| c == kind)).collect()
         };
@@ -145,10 +145,9 @@ impl Metadata {
             ([lib], _) => Ok(format!("{}.wasm", lib.name.replace('-', "_"))),
             ([], [program]) => Ok(format!("{}.wasm", program.name)),
             ([], []) => Err(wrong(
-                "it makes neither a program nor a cdylib. For a guest with handlers write:\n\
-                 [lib]\ncrate-type = [\"cdylib\"]",
+                "it builds neither a binary nor a cdylib. For a guest with handlers, add:\n[lib]\ncrate-type = [\"cdylib\"]",
             )),
-            _ => Err(wrong("it makes several programs; a guest is one. Keep one [[bin]]")),
+            _ => Err(wrong("it builds several binaries, but a guest has one. Keep one [[bin]]")),
         }
     }
 }

@@ -76,7 +76,7 @@ fn go_errors_name_what_to_do() {
 
     let dir = project(&[("go.mod", "modul wrong\n"), ("main.go", "package main\n")]);
     let text = refusal(dir.path()).to_string();
-    assert!(text.contains("unknown directive") && text.contains("Repair the project's go.mod"), "{text}");
+    assert!(text.contains("unknown directive") && text.contains("Fix the project's go.mod"), "{text}");
 }
 
 #[test]

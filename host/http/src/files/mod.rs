@@ -91,7 +91,7 @@ pub async fn respond(
                 Ok(response) => return Some(Ok(response)),
                 Err(_) if looks < LOOKS => looks += 1,
                 Err(error) => {
-                    warn(&error, &folder.join(name), "a file cannot be served");
+                    warn(&error, &folder.join(name), "cannot serve a static file");
                     return Some(Err(error));
                 }
             }
@@ -249,7 +249,7 @@ impl Stored {
     fn read(&self, bytes: &Range<u64>) -> io::Result<Bytes> {
         let mut file = open_canonical(&self.path)?;
         if State::of(&file.metadata()?) != self.state {
-            return Err(io::Error::other("it has changed while it was sent"));
+            return Err(io::Error::other("the file changed while it was being sent"));
         }
         file.seek(SeekFrom::Start(bytes.start))?;
         let length = PIECE.min(bytes.end - bytes.start);
@@ -327,7 +327,7 @@ impl Body for Pieces {
                 Poll::Ready(Some(Ok(Frame::data(piece))))
             }
             Err(error) => {
-                warn(&error, &me.file.path, "a file was cut off");
+                warn(&error, &me.file.path, "the response for a static file was aborted");
                 me.rest = 0..0;
                 Poll::Ready(Some(Err(error)))
             }

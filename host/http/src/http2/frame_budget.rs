@@ -115,7 +115,7 @@ impl Costs<'_> {
     fn count(&mut self, frame: &Frame<'_>) -> Result<()> {
         // h2 would say so itself, but keep what it has of the head for as long as its client does not read that.
         if self.head.is_some() && (frame.kind != CONTINUATION || frame.length > LARGEST) {
-            return Err(Error::other("the client has broken off a head"));
+            return Err(Error::other("the client interrupted a header block"));
         }
         self.ends_head = frame.flags & END_HEADERS != 0;
         self.budget.count(frame);
@@ -124,13 +124,15 @@ impl Costs<'_> {
                 let now = Instant::now();
                 self.walks = now.max(self.walks) + BETWEEN_WALKS;
                 if self.walks > now + WALKS * BETWEEN_WALKS {
-                    return Err(Error::other("the client changes its settings without end"));
+                    return Err(Error::other("the client sent too many SETTINGS frames"));
                 }
             }
             PUSH_PROMISE => return Err(Error::other("the client has sent a PUSH_PROMISE")),
             HEADERS if !self.ends_head => {
                 let room = self.spare.borrow_briefly();
-                self.head = Some(room.ok_or_else(|| Error::other("too many large heads arrive at once"))?);
+                self.head = Some(
+                    room.ok_or_else(|| Error::other("too many large header blocks are arriving at once"))?,
+                );
             }
             _ => {}
         }
@@ -138,7 +140,7 @@ impl Costs<'_> {
         match self.pinned.count(frame, &self.spare) {
             Fit::Within => {}
             Fit::Full => self.budget.full.store(true, Relaxed),
-            Fit::Beyond => return Err(Error::other("the client's heads and streams take too much memory")),
+            Fit::Beyond => return Err(Error::other("the client's headers and streams use too much memory")),
         }
         Ok(())
     }

@@ -34,7 +34,7 @@ impl TlsFiles {
         async fn read(path: &Path) -> Result<Vec<u8>, String> {
             // A pipe would never end, and no later certificate be seen.
             if tokio::fs::metadata(path).await.is_ok_and(|it| !it.is_file()) {
-                return Err(format!("{} is no regular file", path.display()));
+                return Err(format!("{} is not a regular file", path.display()));
             }
             tokio::fs::read(path).await.map_err(|e| format!("cannot read {}: {e}", path.display()))
         }
@@ -45,19 +45,19 @@ impl TlsFiles {
         let ([chain, secret], cert, key) = (content.as_ref()?, self.cert.display(), self.key.display());
         let chain = CertificateDer::pem_slice_iter(chain).collect::<Result<Vec<_>, _>>().unwrap_or_default();
         if chain.is_empty() {
-            return Err(format!("{cert} holds no certificate in PEM"));
+            return Err(format!("{cert} holds no PEM certificate"));
         }
-        let secret = PrivateKeyDer::from_pem_slice(secret)
-            .map_err(|_| format!("{key} holds no private key in PEM"))?;
+        let secret =
+            PrivateKeyDer::from_pem_slice(secret).map_err(|_| format!("{key} holds no PEM private key"))?;
         let mut config =
             ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
                 .with_safe_default_protocol_versions()
                 .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, secret))
                 .map_err(|e| match e {
                     rustls::Error::General(_) => format!(
-                        "{key} cannot be used ({e}); take RSA of 2048 to 4096 bits, P-256, P-384 or Ed25519"
+                        "{key} cannot be used ({e}); use an RSA key of 2048 to 4096 bits, or a P-256, P-384 or Ed25519 key"
                     ),
-                    _ => format!("{key} does not go with {cert}: {e}"),
+                    _ => format!("the key {key} does not match the certificate {cert}: {e}"),
                 })?;
         config.alpn_protocols = vec![b"h2".into(), b"http/1.1".into(), b"http/1.0".into()];
         Ok(Arc::new(config))
@@ -94,7 +94,7 @@ impl Certificate {
         let file = self.files.cert.display();
         loop {
             if let Some(ended) = ends.take_if(|ends| *ends < ASN1Time::now()) {
-                tracing::warn!(%file, %ended, "the certificate of HTTPS has expired, and clients refuse it: renew it");
+                tracing::warn!(%file, %ended, "the HTTPS certificate has expired, and clients will reject it; renew it");
             }
             tokio::time::sleep(PERIOD).await;
             let content = self.files.read().await;
@@ -103,9 +103,11 @@ impl Certificate {
                     Ok(config) => {
                         self.config.store(config);
                         ends = end(&content);
-                        tracing::info!(%file, "HTTPS has a new certificate");
+                        tracing::info!(%file, "reloaded the HTTPS certificate");
                     }
-                    Err(error) => tracing::warn!(error, "HTTPS keeps the certificate that it has"),
+                    Err(error) => {
+                        tracing::warn!(error, "cannot reload the HTTPS certificate; keeping the previous one")
+                    }
                 }
                 last = content;
             }

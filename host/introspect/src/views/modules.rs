@@ -18,13 +18,13 @@ impl ModuleFacts {
     pub fn problems(&self) -> Vec<String> {
         let (name, mut problems) = (&self.name, Vec::new());
         if let [.., failed @ (1..)] = self.answers {
-            problems.push(format!("{name} answered with a status of 5xx: {failed}× in all its versions"));
+            problems.push(format!("{name} responded with a 5xx status: {failed}× across all its versions"));
         }
         for quota in self.quotas.iter().filter(|quota| quota.exceeded > 0) {
             let what = match (&quota.name, quota.guaranteed, quota.limit) {
                 // Beside busy neighbours it can be far from its limit, and may only have waited.
                 (name, Some(least), Some(most)) => {
-                    format!("was short of {name} (sure of {least}, at most {most})")
+                    format!("ran short of {name} (guaranteed {least}, at most {most})")
                 }
                 (name, _, Some(limit)) => format!("exceeded {name} (now {limit})"),
                 (name, _, None) => format!("exceeded {name}"),

@@ -113,7 +113,8 @@ impl Authority {
         dir: &Path,
         read_key: fn(&Path) -> Result<Option<String>, IdentityError>,
     ) -> Result<Self, IdentityError> {
-        let hint = "name the folder of the cluster's authority with --ca, on the machine that has it; for a new cluster, `numax ca init` makes an authority";
+        let hint = "pass the folder of the cluster's authority with --ca, on the machine that has it; for a new cluster, \
+            create an authority with `numax ca init`";
         let missing = |path: &Path| IdentityError::Missing { path: path.to_owned(), hint };
         let (certificate_path, key_path) = (dir.join(CA_CERTIFICATE), dir.join(CA_KEY));
         let certificate = files::read(&certificate_path)?.ok_or_else(|| missing(&certificate_path))?;
@@ -123,7 +124,7 @@ impl Authority {
         let info = inspect_text(&certificate, &certificate_path)?;
         let key_id = id_of_spki(&pair.subject_public_key_info());
         if info.node != key_id {
-            let detail = format!("it belongs to another key than {CA_KEY} beside it");
+            let detail = format!("it does not match the key {CA_KEY} in the same folder");
             return Err(IdentityError::BadCertificate { path: certificate_path, detail });
         }
         let issuer = Issuer::from_ca_cert_pem(&certificate, pair)

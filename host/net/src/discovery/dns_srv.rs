@@ -35,7 +35,9 @@ impl DnsSrvDiscovery {
     /// `name` is no DNS name.
     pub fn new(name: &str, server: Option<SocketAddr>) -> Result<Self, DiscoveryError> {
         let wrong = |e| {
-            DiscoveryError(format!("{name:?} is no DNS name ({e}); write one like _numax._udp.example.com"))
+            DiscoveryError(format!(
+                "{name:?} is not a DNS name ({e}); use a name such as _numax._udp.example.com"
+            ))
         };
         Ok(Self { name: Name::from_ascii(name).map_err(wrong)?, server, wait: SOONEST })
     }

@@ -149,7 +149,9 @@ impl PeerDiscovery for MdnsDiscovery {
             ),
         };
         if !running.has_interface().await {
-            return Err(DiscoveryError("there is no interface for multicast; other modes go on".into()));
+            return Err(DiscoveryError(
+                "no network interface supports multicast; the other discovery modes continue".into(),
+            ));
         }
         for service in running.services.borrow_and_update().values() {
             read(service, own, &mut found);

@@ -88,7 +88,7 @@ impl Found {
             if peer.node == Some(own) {
                 self.left_out.insert(format!("{peer} is this node itself"));
             } else if elsewhere && peer.is_loopback() {
-                self.left_out.insert(format!("{peer} is a loopback address among those of other machines"));
+                self.left_out.insert(format!("{peer} is a loopback address in a list of remote addresses"));
             } else if self.peers.len() == MAX_PEERS {
                 self.left_out.insert(format!("all addresses beyond the first {MAX_PEERS}"));
             } else {

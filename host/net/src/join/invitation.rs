@@ -127,7 +127,10 @@ impl Invitation {
             Ok((receive(&mut stream, MAX_REQUEST).await?, stream))
         };
         let request = async {
-            permit.hold(request).await.unwrap_or_else(|| Err(io::Error::other("too many guests at once")))
+            permit
+                .hold(request)
+                .await
+                .unwrap_or_else(|| Err(io::Error::other("too many nodes are trying to join at once")))
         };
         self.guests.spawn(async move {
             (from, timeout(EXCHANGE, request).await.map_err(io::Error::from).flatten())

@@ -34,7 +34,8 @@ pub enum JoinError {
     Wrong,
     /// Another node has joined with the token.
     #[error(
-        "the token was used already, by node {0}: if that is none of yours, `numax ca revoke` it; `numax ca invite` makes a new token"
+        "the token was used already, by node {0}: if that node is not yours, run `numax ca revoke` for it; `numax \
+         ca invite` creates a new token"
     )]
     Used(numax_crdt::NodeId),
     /// The token's time is over.
@@ -42,25 +43,27 @@ pub enum JoinError {
     Expired,
     /// Whoever answers is not who made the token.
     #[error(
-        "the token is of another authority than the one that answers there: check the address; the token was not shown to it"
+        "the token belongs to a different authority than the server at this address, and was not sent: check the address"
     )]
     OtherAuthority,
     /// The datastore is certified by another authority.
     #[error(
-        "the datastore has a certificate of another authority, and its data would go to that of the token: join with a new datastore"
+        "the datastore has a certificate from another authority, and its data would replicate into this cluster: \
+         join with a new datastore"
     )]
     Elsewhere,
     /// The authority does not sign.
-    #[error("the authority refuses: {0}")]
+    #[error("the authority refused the request: {0}")]
     Refused(String),
     /// Nobody takes the connection.
     #[error(
-        "no invitation waits there ({0}). If it has ended, the token was used already: it printed by which node. Else see that `numax ca invite` runs and that its TCP port can be reached"
+        "no invitation is listening at that address ({0}). If `numax ca invite` has exited, its output says which \
+         node used the token. Otherwise check that its TCP port is reachable"
     )]
     Nobody(io::Error),
     /// The exchange did not get to its end.
     #[error(
-        "the exchange broke off: {0}; `numax join` needs the address that `numax ca invite` printed, not that of a node"
+        "the connection was interrupted: {0}; `numax join` needs the address that `numax ca invite` printed, not a node's address"
     )]
     Broken(#[from] io::Error),
     /// The invitation's address cannot be had.
@@ -86,5 +89,5 @@ pub(crate) async fn receive(stream: &mut (impl AsyncRead + Unpin), limit: usize)
 }
 
 fn not_understood() -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, "the other side's message is not understood")
+    io::Error::new(io::ErrorKind::InvalidData, "the other side sent an invalid message")
 }

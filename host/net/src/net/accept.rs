@@ -59,7 +59,10 @@ async fn admit(shared: Arc<Shared>, addr: SocketAddr, handshake: Handshake) {
             _ => report_link(&shared, addr, &connection, closed),
         },
         Err(_) => {
-            connection.close(Closed::here(CloseCode::TIMEOUT, "no READY in time"));
+            connection.close(Closed::here(
+                CloseCode::TIMEOUT,
+                "the peer did not finish connecting within the timeout",
+            ));
             report(&shared, addr, Problem::Refused(Refusal::Timeout));
         }
     }

@@ -187,7 +187,7 @@ async fn read_all(
     loop {
         tokio::select! {
             accepted = connection.accept() => match accepted {
-                Ok((class, _)) if class >= CLASSES => return malformed(format!("it opened a stream of class {class}, which is none")),
+                Ok((class, _)) if class >= CLASSES => return malformed(format!("it opened a stream of the unknown class {class}")),
                 Ok((class, _)) if !seen.insert(class) => return malformed(format!("it opened a second stream of class {class}")),
                 Ok((class, stream)) => {
                     streams.spawn(read(Arc::clone(&link), class, stream, Arc::clone(&connection), events.clone(), patience));
@@ -222,7 +222,7 @@ async fn read(
             Ok(()) => stream.read().await,
             Err(_) => timeout(patience, stream.read())
                 .await
-                .map_err(|_| malformed("it fell silent inside a frame".into()))?,
+                .map_err(|_| malformed("it stopped sending in the middle of a frame".into()))?,
         };
         link.reads.fetch_add(1, Ordering::Relaxed);
         match read {
@@ -230,7 +230,7 @@ async fn read(
             Ok(None) => return decoder.finish().map_err(|e| malformed(e.to_string())),
             Err(_) => {
                 let closed = timeout(BROKEN_STREAM, connection.closed()).await;
-                return Err(closed.unwrap_or_else(|_| malformed("it broke off a stream".into())));
+                return Err(closed.unwrap_or_else(|_| malformed("it aborted a stream".into())));
             }
         }
         while let Some(bytes) = decoder.next_frame().map_err(|e| malformed(e.to_string()))? {

@@ -74,11 +74,11 @@ pub(super) async fn past_a_firewall(shared: Arc<Shared>, peer: NodeId) {
     };
     let before = link.reads.load(Ordering::Relaxed);
     let Ok(probe) = shared.transport.dial(link.addr, Some(peer)).await else { return };
-    probe.close(Closed::here(CloseCode::DUPLICATE, "there is a link already"));
+    probe.close(Closed::here(CloseCode::DUPLICATE, "the peer is already connected"));
     // A peer that only stood still answers on both.
     sleep(shared.config.transport.head_start).await;
     if probe.protocol() == Protocol::Tcp && link.reads.load(Ordering::Relaxed) == before {
-        link.replace(Closed::here(CloseCode::TIMEOUT, "UDP no longer gets through, and TCP does"));
+        link.replace(Closed::here(CloseCode::TIMEOUT, "UDP is blocked; switching to TCP"));
     }
 }
 
@@ -119,7 +119,7 @@ async fn connect(shared: &Arc<Shared>, target: &PeerAddr, addr: SocketAddr) -> R
     })?;
     let peer = connection.peer();
     let Some(_claim) = shared.claim(peer) else {
-        connection.close(Closed::here(CloseCode::DUPLICATE, "there is a link already"));
+        connection.close(Closed::here(CloseCode::DUPLICATE, "the peer is already connected"));
         found(shared, target, peer).await;
         return Ok(peer);
     };
@@ -172,7 +172,9 @@ impl Drop for Unfinished<'_> {
         if let Some(connection) = self.connection.take() {
             connection.close(match self.shared.stopping.is_cancelled() {
                 true => Closed::here(CloseCode::SHUTDOWN, "shutting down"),
-                false => Closed::here(CloseCode::TIMEOUT, "no READY in time"),
+                false => {
+                    Closed::here(CloseCode::TIMEOUT, "the peer did not finish connecting within the timeout")
+                }
             });
         }
     }

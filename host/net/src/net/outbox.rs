@@ -12,7 +12,7 @@ use crate::frame::MAX_FRAME;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SendError {
     /// The link is gone, or ending.
-    #[error("the link is gone")]
+    #[error("the link is closed")]
     NoLink,
     /// Too much waits for this peer in this class. Drop the frame (anti-entropy repairs it), or wait with `send_when_room`.
     #[error("the peer is slow: its queue is full")]

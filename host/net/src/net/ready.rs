@@ -95,7 +95,7 @@ pub(super) async fn hear(connection: &Arc<dyn Connection>) -> Result<Ready, Clos
         return Err(closed);
     }
     let (instance, cluster) =
-        decode(&frame).ok_or_else(|| malformed(connection, "its READY is not understood"))?;
+        decode(&frame).ok_or_else(|| malformed(connection, "its READY message is invalid"))?;
     Ok(Ready { instance, cluster, rest })
 }
 

@@ -51,28 +51,28 @@ pub enum Problem {
     #[error(transparent)]
     Refused(#[from] Refusal),
     /// Nobody answers.
-    #[error("{0}; dialling goes on")]
+    #[error("{0}; retrying")]
     Unreachable(String),
     /// The name has no address.
-    #[error("its name cannot be resolved: {0}; dialling goes on")]
+    #[error("its name cannot be resolved: {0}; retrying")]
     Unresolved(String),
     /// Handshakes are turned away.
-    #[error("turned away: too many handshakes are unfinished, from this address or in all")]
+    #[error("connection refused: too many handshakes are in progress, from this address or in total")]
     Overloaded,
     /// A link ended because the peer does not keep to the protocol, or ended before it was one.
     #[error("{0}")]
     Link(Closed),
     /// A source of discovery cannot tell where peers are.
-    #[error("{0}; it is tried again, and the last addresses stay")]
+    #[error("{0}; retrying, and keeping the last known addresses")]
     Discovery(String),
     /// Some of what discovery found is of no use.
     #[error("left out: {0}")]
     LeftOut(String),
     /// The node's certificate or a list of revoked nodes cannot be read or saved.
-    #[error("{0}. The node goes on with what it has")]
+    #[error("{0}. The node keeps using the previous version")]
     Files(String),
     /// The certificate of this node or of a linked peer ends soon.
-    #[error("its certificate ends {}: renew it with `numax ca renew`; no restart is needed", ends(*days))]
+    #[error("its certificate expires {}: renew it with `numax ca renew`; no restart is needed", ends(*days))]
     CertificateEnds {
         /// How many days are left.
         days: u64,

@@ -26,10 +26,10 @@ use crate::{
     trust::LiveTrust,
 };
 
-const ANOTHER_KEPT: &str = "another connection between the two nodes is kept";
+const ANOTHER_KEPT: &str = "duplicate connection; the two nodes keep their other one";
 
-const ONE_KEY: &str = "two processes run with the key of one node, because its datastore was copied, and both write to \
-                       the cluster: stop one, and give it a new datastore, empty or with a restored snapshot";
+const ONE_KEY: &str = "two processes are writing to the cluster with the key of one node, because its datastore was copied: stop one, \
+    and give it an empty datastore or a restored snapshot";
 
 /// What all tasks of a node's network share.
 pub(super) struct Shared {

@@ -44,8 +44,10 @@ pub(super) async fn until_distrusted(shared: &Shared, link: &Link) -> Closed {
             .borrow_and_update()
             .map_or(Ok(STEP), |end| (end + LAST_SECOND).duration_since(SystemTime::now()))
         else {
-            let why =
-                format!("node {}'s certificate has ended: renew it with `numax ca renew`", link.peer.short());
+            let why = format!(
+                "node {}'s certificate has expired: renew it with `numax ca renew`",
+                link.peer.short()
+            );
             return Closed::here(CloseCode::REFUSED, why);
         };
         tokio::select! {

@@ -37,7 +37,9 @@ pub(crate) fn verify_chain(
         }
         Role::Dialer => WebPkiClientVerifier::builder_with_provider(Arc::clone(roots), Arc::new(provider()))
             .build()
-            .map_err(|e| Refusal::BadCertificate(format!("our authority cannot be used: {e}")))?
+            .map_err(|e| {
+                Refusal::BadCertificate(format!("this node's authority certificate cannot be used: {e}"))
+            })?
             .verify_client_cert(end_entity, intermediates, now)
             .map(|_| ()),
     }

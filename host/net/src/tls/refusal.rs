@@ -4,7 +4,7 @@ use numax_crdt::NodeId;
 use rustls::{CertificateError, Error as TlsError};
 
 pub(crate) const NO_PROTOCOL: &str =
-    "it speaks no protocol of ours: it is no numax node, or of an incompatible version";
+    "it supports none of this node's protocols: it is not a numax node, or runs an incompatible version";
 
 /// Why a connection was refused, by us or by the peer. Each text says what to do.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -22,16 +22,16 @@ pub enum Refusal {
     #[error("its certificate is not valid yet: compare the clocks of both machines")]
     NotYetValid,
     /// The peer showed no certificate.
-    #[error("it shows no certificate: it is not a numax node, or runs without credentials")]
+    #[error("it sent no certificate: it is not a numax node, or runs without credentials")]
     NoCertificate,
     /// The certificate is unusable for another reason.
     #[error("its certificate is not acceptable: {0}")]
     BadCertificate(String),
     /// The peer could not prove that it holds the key of its certificate.
-    #[error("it does not hold the private key of the certificate it shows: somebody copied a certificate")]
+    #[error("it does not hold the private key of its certificate: the certificate may have been copied")]
     BadSignature,
     /// Somebody else answers where this node was expected.
-    #[error("node {found} answers there, expected was {expected}: correct the peer's id or address")]
+    #[error("found node {found} at this address, but expected {expected}: correct the peer's id or address")]
     WrongNode {
         /// Who was dialled.
         expected: NodeId,
@@ -39,10 +39,10 @@ pub enum Refusal {
         found: NodeId,
     },
     /// A trusted certificate, but not one of the allowed nodes.
-    #[error("node {0} is not on the list of allowed peers: add it to let it in")]
+    #[error("node {0} is not on the list of allowed peers: add it to allow the connection")]
     NotAllowed(NodeId),
     /// The authority has revoked the node.
-    #[error("node {0} is revoked: its machine can come back only with a new datastore")]
+    #[error("node {0} is revoked: its machine can rejoin only with a new datastore")]
     Revoked(NodeId),
     /// The same authority, but another cluster's name.
     #[error(
@@ -55,7 +55,7 @@ pub enum Refusal {
         theirs: String,
     },
     /// We would talk to ourselves.
-    #[error("this is the node itself, so the address is left out")]
+    #[error("the address is this node's own, and is ignored")]
     SelfConnection,
     /// Another address than loopback with development credentials.
     #[error(
@@ -67,7 +67,7 @@ pub enum Refusal {
     #[error("the handshake failed: {0}")]
     Handshake(String),
     /// The handshake did not end in time.
-    #[error("the handshake did not end within the time limit")]
+    #[error("the handshake timed out")]
     Timeout,
     /// The peer refused us and said why.
     #[error("the peer refused this node: {0}")]
@@ -137,17 +137,17 @@ impl Refusal {
 }
 
 /// A dialler has given up its handshake, which is everyday.
-pub(crate) const WITHDRAWN: &str = "the peer has withdrawn";
+pub(crate) const WITHDRAWN: &str = "the peer cancelled the connection";
 
 /// What a peer's TLS alert means to the one who gets it.
 pub(crate) fn alert_text(alert: u8) -> String {
     match alert {
-        44 => "this node is revoked: its machine can come back only with a new datastore".into(),
+        44 => "this node is revoked: its machine can rejoin only with a new datastore".into(),
         45 => "our certificate has expired or is not valid yet, by its clock: renew it with `numax ca renew`".into(),
         48 => "our certificate is not signed by its authority: the two nodes belong to different clusters".into(),
-        49 => "our node id is not who it expected or allows: correct the peer's id, or its list of allowed peers".into(),
-        51 => "we could not prove that we hold the key of our certificate".into(),
-        116 => "it wants a certificate and we showed none".into(),
+        49 => "it does not expect or allow this node's id: correct the id in its peer address, or its list of allowed peers".into(),
+        51 => "this node could not prove that it holds its certificate's key".into(),
+        116 => "it requires a certificate, and this node sent none".into(),
         120 => NO_PROTOCOL.into(),
         other => format!("TLS alert {other}"),
     }

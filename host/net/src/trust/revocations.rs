@@ -60,7 +60,7 @@ impl Revocations {
                     news.0.insert(node, signature);
                 }
                 Some(_) => bad.push((number, "this revocation is not signed by the cluster's authority")),
-                None => bad.push((number, "this is no revocation; `numax ca revoke` writes them")),
+                None => bad.push((number, "this is not a revocation; `numax ca revoke` creates one")),
             }
         }
         (news, bad.first().map_or(Ok(()), |(number, what)| Err((*number, (*what).to_owned()))))

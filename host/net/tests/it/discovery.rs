@@ -39,7 +39,7 @@ async fn a_file_is_followed_through_bad_lines_renames_and_its_absence() {
     assert_eq!(contacts(&mut node).await, ["a:1"]);
 
     fs::remove_file(&file).unwrap();
-    node.says("peers does not exist; it is tried again, and the last addresses stay").await;
+    node.says("peers does not exist; retrying, and keeping the last known addresses").await;
     node.net.discover(Box::new(BootstrapGossipDiscovery(vec!["z:9".parse().unwrap()])));
     assert_eq!(contacts(&mut node).await, ["a:1", "z:9"]);
 
@@ -56,7 +56,7 @@ async fn itself_and_another_cluster_are_reported_once() {
     let (mut node, member) = (Node::start(config), cluster.start("member"));
     node.net.discover(Box::new(BootstrapGossipDiscovery(vec![node.at(), other.at(), member.at()])));
     contacts(&mut node).await;
-    for (address, text) in [(node.at(), "the node itself"), (other.at(), "cluster `other`")] {
+    for (address, text) in [(node.at(), "this node's own"), (other.at(), "cluster `other`")] {
         assert_eq!(node.net.dial(&address).await, None);
         node.says(text).await;
     }

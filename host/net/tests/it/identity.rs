@@ -164,7 +164,7 @@ fn credentials_that_nobody_would_accept_are_refused_when_loaded() {
 
     let no_authority = TlsFiles { authority: Some(at("a/identity/cert.pem")), ..TlsFiles::default() };
     let error = load("a", no_authority);
-    assert!(error.to_string().contains("not an authority's"), "{error}");
+    assert!(error.to_string().contains("not the certificate of an authority"), "{error}");
 
     crate::support::issue_expired(&at("ca"), &at("a"));
     let expired = Credentials::from_files(&at("a"), &TlsFiles::default()).unwrap();

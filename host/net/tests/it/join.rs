@@ -66,7 +66,7 @@ async fn tokens_that_are_wrong_used_expired_or_foreign() {
         (&address, &expired[0], "the token is wrong"),
         (&address, &tokens[0], &format!("the token was used already, by node {user}")),
         (&over, &prolonged, "the token has expired"),
-        (&address, &foreign_tokens[0], "the token is of another authority"),
+        (&address, &foreign_tokens[0], "the token belongs to a different authority"),
     ] {
         let error = join(address, token, &cluster.datastore("new")).await.unwrap_err();
         assert!(error.to_string().contains(text), "{text}: {error}");

@@ -89,7 +89,7 @@ async fn no_certificate_and_another_protocol() {
     let from = rogue_dials(Rogue::with(&web, &web).speaking(b"h3"), &server).await;
     let report = server.report().await;
     assert_eq!(report.addr, Some(from));
-    assert!(report.to_string().contains("no protocol of ours"), "{report}");
+    assert!(report.to_string().contains("none of this node's protocols"), "{report}");
     serves_others(&cluster, &mut server).await;
 }
 
@@ -134,7 +134,7 @@ async fn another_node_than_the_expected_one() {
     assert_eq!(report.problem, Problem::Refused(reason));
     let report = server.report().await;
     assert!(matches!(report.problem, Problem::Refused(Refusal::ByPeer(_))), "{report}");
-    assert!(report.to_string().contains("not who it expected"), "{report}");
+    assert!(report.to_string().contains("does not expect or allow"), "{report}");
     serves_others(&cluster, &mut server).await;
 }
 
@@ -195,7 +195,7 @@ async fn certified_nodes_that_send_garbage() {
     let streams: [(&[&[u8]], &str); 9] = [
         (&[&[9, 9, 9]], "began with a stream of class 9"),
         (&[&[255, 0, 0, 0, 0]], "an empty frame"),
-        (&[&[255, 0, 0, 0, 2, 1, 1]], "READY is not understood"),
+        (&[&[255, 0, 0, 0, 2, 1, 1]], "READY message is invalid"),
         (&[&[255, 0, 0]], "ended early"),
         (&[&ready, &[1, 0xff, 0xff, 0xff, 0xff]], "4294967295 bytes"),
         (&[&ready, &[1, 0, 0, 0, 0]], "an empty frame"),
@@ -279,7 +279,7 @@ async fn half_a_frame_ends_a_link_and_silence_between_frames_does_not() {
     ops.write_all(&[0, 0, 0, 1, 42, 0, 0, 0, 2, 43]).await.unwrap();
     assert_eq!(server.frame().await, (1, vec![42].into()));
     let (_, reason) = server.down().await;
-    assert!(reason.to_string().contains("silent inside a frame"), "{reason}");
+    assert!(reason.to_string().contains("stopped sending in the middle of a frame"), "{reason}");
 }
 
 #[tokio::test]

@@ -86,11 +86,11 @@ async fn rogues_are_refused_with_the_reason() {
         (Rogue::with(&stranger, &stranger), &TLS13, &[][..], "not signed by our authority"),
         (Rogue::with(&late, &late), &TLS13, &[], "has expired"),
         (Rogue::with(&member, &late), &TLS13, &[], "does not hold the private key"),
-        (Rogue::nameless(), &TLS13, &[], "shows no certificate"),
+        (Rogue::nameless(), &TLS13, &[], "sent no certificate"),
         (certified(), &TLS12, &[], "peer is incompatible"),
-        (certified().speaking(b"h2"), &TLS13, &[], "no protocol of ours"),
-        (certified().speaking(b""), &TLS13, &[], "no protocol of ours"),
-        (certified(), &TLS13, &[9, 0, 0, 0], "a record of kind 9"),
+        (certified().speaking(b"h2"), &TLS13, &[], "none of this node's protocols"),
+        (certified().speaking(b""), &TLS13, &[], "none of this node's protocols"),
+        (certified(), &TLS13, &[9, 0, 0, 0], "record of kind 9"),
         (certified(), &TLS13, &[0, 255, 0, 2, 0, 0, 1, 255, 0, 0], "ended early"),
     ] {
         let mut server = cluster.start("server");

@@ -101,7 +101,7 @@ async fn the_certificate_of_another_node_prolongs_no_link() {
     let mut server = cluster.start("server");
     let other = CertificateDer::from_pem_file(cluster.datastore("server/identity/cert.pem")).unwrap();
     let _rogue = tells(&cluster, &server, 3, &framed(&other)).await;
-    assert!(server.down().await.1.to_string().contains("expected was"));
+    assert!(server.down().await.1.to_string().contains("but expected"));
 }
 
 /// A certified node sends one frame on the link's own stream.
@@ -130,8 +130,8 @@ async fn a_renewed_certificate_counts_on_the_link_that_is_up(cluster: Cluster) {
     let (authority, file) =
         (Authority::open(&cluster.ca()).unwrap(), cluster.datastore("node/identity/cert.pem"));
     assert_eq!(authority.renew(&file, DAY * 29 + DAY / 2).unwrap().node, node.id());
-    node.says("this node: its certificate ends within 30 days: renew it with `numax ca renew`").await;
-    server.says(&format!("peer {}: its certificate ends within 30 days", node.id().short())).await;
+    node.says("this node: its certificate expires within 30 days: renew it with `numax ca renew`").await;
+    server.says(&format!("peer {}: its certificate expires within 30 days", node.id().short())).await;
 
     authority.renew(&file, DAY * 900).unwrap();
     let ends = ca::inspect(&file).unwrap().not_after;

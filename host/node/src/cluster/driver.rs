@@ -169,8 +169,8 @@ impl Driver {
                 event = network.recv() => match event {
                     Some(event) => self.received(event),
                     None => {
-                        tracing::error!("the network ended by itself; this node replicates no more");
-                        break WireError::Internal { detail: "its network has ended".to_owned() };
+                        tracing::error!("the network task stopped unexpectedly; this node no longer replicates, so restart it");
+                        break WireError::Internal { detail: "its network task has stopped".to_owned() };
                     }
                 },
                 Some((request, mut outcome)) = self.requests.next() => {
@@ -273,7 +273,8 @@ impl Driver {
         }
         let peer = peer.or(slowest.filter(|_| flow.has_held_back()).map(|slowest| slowest.peer));
         if let Some(peer) = peer.filter(|_| self.said.lag.due(Instant::now()).is_some()) {
-            tracing::info!(peer = %peer.short(), "replication with a peer, or through it, is behind; modules that write much are slowed meanwhile (network.flow_control)");
+            tracing::info!(peer = %peer.short(), "replication to or through a peer is lagging; modules that write heavily are throttled until it \
+                catches up (network.flow_control)");
         }
     }
 
@@ -378,7 +379,8 @@ impl Driver {
                     Err(SendError::NotAFrame) if self.said.too_large.due(Instant::now()).is_some() => {
                         tracing::error!(
                             bytes,
-                            "a message is too large to be sent, so peers may not catch up: the datastore has had too many writers"
+                            "a sync message exceeds the size limit because the datastore has had too many \
+                             writers; peers may not catch up"
                         )
                     }
                     _ => {}
@@ -424,7 +426,7 @@ impl Driver {
             ),
             Report::Members(numax_swim::Report::Full) => {
                 tracing::warn!(
-                    "there are more members than {}; the rest is left out",
+                    "the cluster has more than {} members; the others are ignored",
                     numax_swim::MAX_MEMBERS
                 );
             }
@@ -432,41 +434,41 @@ impl Driver {
                 tracing::warn!(peer = %peer.short(), fatal = error.is_fatal(), "refused a peer: {error}");
             }
             Report::RefusedBy { peer, error: WireError::Shutdown } => {
-                tracing::info!(peer = %peer.short(), "a peer shuts down");
+                tracing::info!(peer = %peer.short(), "a peer is shutting down");
             }
             Report::RefusedBy { peer, error } => {
-                tracing::warn!(peer = %peer.short(), fatal = error.is_fatal(), "refused by a peer; it says: {}", printable(&error.to_string()));
+                tracing::warn!(peer = %peer.short(), fatal = error.is_fatal(), "a peer refused this node: {}", printable(&error.to_string()));
             }
             Report::IngestFailed { reason } => {
                 if let Some(times) = self.said.ingest.due(Instant::now()) {
                     tracing::warn!(
                         times,
-                        "what peers sent could not be taken, and will be asked for again: {reason}"
+                        "cannot apply data from peers; it will be requested again: {reason}"
                     );
                 }
             }
             Report::ReadFailed { peer, reason } => {
                 if let Some(times) = self.said.read.due(Instant::now()) {
-                    tracing::warn!(peer = %peer.short(), times, "a peer did not get what it asked for: {reason}");
+                    tracing::warn!(peer = %peer.short(), times, "cannot serve a peer's request: {reason}");
                 }
             }
             Report::RowsDiffer { peer } => tracing::error!(
                 %peer,
-                "a peer has the same batches and other rows: the memory of a running node was copied (a machine was cloned \
-                 or put back while it ran). Both now keep what either has; check the values that `numax compare` lists, and stop \
-                 nodes before copying them"
+                "a peer has the same batches but different rows, probably because a running machine was cloned or \
+                 rolled back with its memory. Both nodes now keep the writes of either. Check the values that \
+                 `numax compare` lists, and stop nodes before you copy them"
             ),
             Report::TransferBegins => tracing::info!(
-                "what is missing here cannot come from the peers' logs; their state is transferred"
+                "the peers' logs no longer contain the batches that this node lacks; starting a state transfer"
             ),
             Report::TransferStartsOver => {
-                tracing::warn!("no peer can continue the state transfer; it starts over");
+                tracing::warn!("no peer can continue the state transfer; restarting it");
             }
-            Report::TransferEnds => tracing::info!("state was transferred"),
+            Report::TransferEnds => tracing::info!("the state transfer is complete"),
             Report::PushDropped { peer, batches } => tracing::debug!(
                 peer = %peer.short(),
                 batches,
-                "a queue is full; anti-entropy will bring what was not pushed"
+                "a replication queue is full; the peer will fetch the skipped batches later"
             ),
         }
     }

@@ -65,7 +65,9 @@ impl Members {
         match member.state() {
             State::Alive => tracing::debug!(%node, "a member is there"),
             State::Suspect => tracing::debug!(%node, "a member does not answer"),
-            State::Dead => tracing::info!(%node, "a member is gone; it is dialled now and then"),
+            State::Dead => {
+                tracing::info!(%node, "a member is unreachable; the node keeps trying to reconnect")
+            }
             State::Left => tracing::info!(%node, "a member has left"),
         }
         let profile = member.profile();

@@ -131,7 +131,7 @@ impl ClusterHandle {
         if let Some(task) = self.task.lock().await.take()
             && let Err(error) = task.await
         {
-            tracing::error!(%error, "the cluster's task did not end in order");
+            tracing::error!(%error, "the cluster task did not stop cleanly");
         }
     }
 }

@@ -36,7 +36,7 @@ pub(super) fn event(event: NetEvent, members: &Members) -> Option<Event> {
         NetEvent::Found { address, peer } => Some(Event::Found { address: address.to_string(), peer }),
         NetEvent::Moved(addresses) => {
             let addresses: Vec<_> = addresses.iter().map(ToString::to_string).collect();
-            tracing::info!(at = addresses.join(" "), "other nodes reach this one at a new address");
+            tracing::info!(at = addresses.join(" "), "this node's advertised address has changed");
             Some(Event::Addresses(addresses))
         }
         NetEvent::Report(report) => {

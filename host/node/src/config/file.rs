@@ -150,9 +150,10 @@ fn guarantee(value: &Value<'_>, all: &mut u64) -> Option<u64> {
     *all += percent;
     if *all > most && percent > 0 {
         let help = format!(
-            "together they may have {most}; lower some, and raise guests.max_memory if they need that much"
+            "the total must be at most {most}; lower some guarantees, and raise guests.max_memory if the modules need that much"
         );
-        value.report(format!("with this, modules are guaranteed {all} percent of the node"), Some(&help));
+        value
+            .report(format!("this raises the modules' guarantees to {all} percent of the node"), Some(&help));
     }
     Some(percent)
 }
@@ -163,8 +164,8 @@ fn host(value: &Value<'_>) -> Option<String> {
         !label.is_empty() && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
     };
     if !name.split('.').all(is_label) {
-        let help = "write it without scheme, port or star, such as \"shop.example\"";
-        value.report(format!("`{}` is not the name of a host", value.name()), Some(help));
+        let help = "write it without a scheme, port or wildcard, such as \"shop.example\"";
+        value.report(format!("`{}` is not a host name", value.name()), Some(help));
     }
     Some(name)
 }

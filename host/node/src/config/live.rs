@@ -24,7 +24,7 @@ pub(crate) fn follow(config: &NodeConfig) -> watch::Receiver<NodeConfig> {
                 Ok(Some(Ok(new))) => take_over(&in_force, &new),
                 Ok(Some(Err(error))) => {
                     let file = in_force.borrow().file.display().to_string();
-                    vec![format!("the settings stay as they are while {file} is not valid\n{error}")]
+                    vec![format!("{file} is not valid; keeping the previous settings\n{error}")]
                 }
                 Ok(None) => Vec::new(),
                 Err(_) => continue,
@@ -53,7 +53,7 @@ pub(crate) fn entry_warning(in_force: &NodeConfig, name: &str) -> Option<String>
     let file = in_force.file.display();
     let Ok(new) = read(in_force.file.clone())? else {
         return Some(format!(
-            "{file} is not valid, and no change in it counts; `numax config validate` says why"
+            "{file} is not valid, so its changes are ignored; `numax config validate` says why"
         ));
     };
     let required = &in_force.require_signature;
@@ -64,7 +64,7 @@ pub(crate) fn entry_warning(in_force: &NodeConfig, name: &str) -> Option<String>
             .then(|| "`policy.require_signature`".to_owned()),
     ];
     let what = changed.into_iter().flatten().reduce(|one, other| format!("{one}, as well as {other},"))?;
-    Some(format!("{what} has changed in {file}; that needs a restart, a reload keeps the old one"))
+    Some(format!("{what} has changed in {file}; that needs a restart, and a reload keeps the old value"))
 }
 
 /// Puts in force what can be, and answers what to say of the other changes.
@@ -79,7 +79,7 @@ fn take_over(in_force: &watch::Sender<NodeConfig>, new: &NodeConfig) -> Vec<Stri
             // Never back to a default: a file that is half written must not let every peer in.
             (_, Some(Said { source: Source::File { .. }, .. })) if key.live => {
                 in_force.send_modify(|config| config.adopt(key, new));
-                tracing::info!("`{section}.{name}` of {file} is in force");
+                tracing::info!("applied `{section}.{name}` from {file}");
             }
             _ => warnings.push(format!("`{section}.{name}` has changed in {file}; that needs a restart")),
         }

@@ -143,7 +143,8 @@ impl ModuleConfig {
         let source = Policy::newer_source(&self.path).filter(|_| self.policy.is_none())?;
         let source = std::fs::canonicalize(&source).unwrap_or(source);
         Some(format!(
-            "{} differs from the copy beside the module, and only that copy counts: renew it with `numax build`, or name this file with `--policy`",
+            "{} differs from the copy beside the module, which is the one in use: update the copy with `numax \
+             build`, or name this file with `--policy`",
             source.display()
         ))
     }

@@ -111,7 +111,7 @@ impl FromText for bool {
 
 impl FromText for numax_crdt::NodeId {
     fn from_text(text: &str) -> Result<Self, String> {
-        let next = "`numax ca show DATASTORE` prints a node's";
+        let next = "`numax ca show DATASTORE` prints a node's id";
         text.parse().map_err(|_| format!("`{text}` is not an id, which has 64 hexadecimal digits; {next}"))
     }
 }
@@ -189,7 +189,7 @@ impl FromText for HeadSize {
         match usize::try_from(ByteSize::from_text(text)?.0) {
             // The server never reads less at once.
             Ok(size @ 0x2000..=0x100_0000) => Ok(Self(size)),
-            _ => Err(format!("`{text}`: a head may have from 8KiB to 16MiB")),
+            _ => Err(format!("`{text}`: the limit on request headers must be from 8KiB to 16MiB")),
         }
     }
 }
@@ -230,7 +230,7 @@ pub struct Timeout(pub Duration);
 impl FromText for Timeout {
     fn from_text(text: &str) -> Result<Self, String> {
         match Duration::from_text(text)? {
-            Duration::ZERO => Err("nobody could be served in no time".to_owned()),
+            Duration::ZERO => Err("the timeout must be greater than zero".to_owned()),
             time => Ok(Self(time)),
         }
     }

@@ -14,7 +14,7 @@ use super::{ModuleConfig, Source};
 /// A file with every setting, its meaning and its default, all as comments.
 #[must_use]
 pub fn template() -> String {
-    let mut out = "# What `numax run` does here. Flags and NX_ variables win over this file; paths count from its folder.\n"
+    let mut out = "# The settings of `numax run` in this folder. Flags and NX_ variables override them. Paths are relative to this file.\n"
         .to_owned();
     let mut section = "";
     for key in KEYS {

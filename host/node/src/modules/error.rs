@@ -22,7 +22,7 @@ pub enum ModuleError {
     #[error(transparent)]
     Start(#[from] StartError),
     /// The address for HTTP that somebody asked for.
-    #[error("{error}; choose another address with --http (it came from {setting})")]
+    #[error("{error}; choose another address with --http (this one is set by {setting})")]
     Listen {
         /// What is wrong with it.
         error: StartError,
@@ -41,7 +41,7 @@ pub enum ModuleError {
         source: RunError,
     },
     /// Another runs under its name.
-    #[error("a module called {name} runs already; give this one a name of its own")]
+    #[error("a module called {name} is already running; give this one another name")]
     Taken {
         /// The name.
         name: String,
@@ -53,20 +53,22 @@ pub enum ModuleError {
         name: String,
     },
     /// It would take the place of one that stays.
-    #[error("{name} is only a command now, and would end what runs; `numax run` runs commands")]
+    #[error(
+        "the new version of {name} is a command, so it cannot replace the running module; run it with `numax run`"
+    )]
     Command {
         /// The module's name.
         name: String,
     },
     /// A later version took its place while it started.
-    #[error("the `init` of this version of {name} had not ended when a later one came")]
+    #[error("a later version of {name} replaced this one before its `init` returned")]
     Overtaken {
         /// The module's name.
         name: String,
     },
     /// It did not start under a policy that takes something away, and has ended for that.
     #[error(
-        "{why}; the new policy takes something away from the same code, so the old version has ended, and this one is tried again"
+        "{why}; the new policy removes a grant from the same code, so the old version was stopped; retrying the new one"
     )]
     Revoked {
         /// What became of its `init`.
@@ -74,7 +76,8 @@ pub enum ModuleError {
     },
     /// Other code did not start under such a policy, so the old version goes on under its own.
     #[error(
-        "{why}; the old version still has what the new policy takes away, until a reload succeeds or its own code gets that policy"
+        "{why}; the old version keeps the grants that the new policy removes, until a reload succeeds or the \
+         policy is applied to the old code"
     )]
     NotRevoked {
         /// What became of its `init`.

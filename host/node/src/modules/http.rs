@@ -222,7 +222,9 @@ fn tell_of_nesting(inner: &Module, outer: &Module) {
     for route in served_routes(inner) {
         if let Some(within) = served_routes(outer).iter().find(|it| !is_all(it) && it.covers(route)) {
             let (inner, outer) = (inner.name(), outer.name());
-            tracing::info!("{inner} gets the requests for {route}, although {outer} has {within}");
+            tracing::info!(
+                "{inner} receives the requests for {route}, which is within the route {within} of {outer}"
+            );
         }
     }
 }
@@ -258,7 +260,7 @@ async fn listen(
     let at = &config.http;
     match start(at.value).await {
         Err(StartError::Listen { source, .. }) if source.kind() == ErrorKind::AddrInUse && !at.explicit() => {
-            tracing::warn!("{} is taken, so HTTP goes to a free port; --http chooses one", at.value);
+            tracing::warn!("{} is in use, so HTTP listens on a free port; choose one with --http", at.value);
             Ok(start(SocketAddr::new(at.value.ip(), 0)).await?)
         }
         Err(error @ StartError::Listen { .. }) => {

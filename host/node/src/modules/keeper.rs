@@ -327,7 +327,7 @@ impl Keeper {
                 }
                 // It can fail several times a second, each time with kilobytes of stack.
                 if self.status.borrow().module.as_ref().is_none_or(|it| it.grant().may_log(&[&error])) {
-                    tracing::warn!(module, %error, ?pause, "the module failed; it starts again");
+                    tracing::warn!(module, %error, ?pause, "the module failed; restarting it");
                 }
             }
         }
@@ -378,7 +378,7 @@ impl Keeper {
             tokio::time::sleep(PATIENCE).await;
             tracing::warn!(
                 module = name,
-                "the new version takes long to start; timers, changes and messages wait for it"
+                "the new version is slow to start; timers, changes and messages are queued until it does"
             );
             later = tokio::time::timeout(limit, wanted(versions)).await.ok().flatten();
             stop.cancel();
@@ -396,7 +396,7 @@ impl Keeper {
         let entered = match entered {
             Err(ModuleError::Stopped { name }) if later.is_some() => Err(ModuleError::Overtaken { name }),
             Err(ModuleError::Stopped { .. }) if revokes && !self.stop.is_cancelled() => {
-                Err(self.revoke(&config, &module, format!("{name}: its `init` has not ended")).await)
+                Err(self.revoke(&config, &module, format!("{name}: its `init` has not returned")).await)
             }
             Err(error @ ModuleError::Run { .. }) if revokes => {
                 Err(self.revoke(&config, &module, error.to_string()).await)

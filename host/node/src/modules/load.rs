@@ -140,7 +140,7 @@ impl Loader {
                 let mib = numax_os::memory::available() >> 20;
                 if mib < LEAST_MIB {
                     tracing::warn!(
-                        "this machine has {mib} MiB of memory; with less than 512, clients can make the node run out of it"
+                        "this machine has {mib} MiB of memory; with less than 512 MiB, clients can make the node run out of memory"
                     );
                 }
             }
@@ -228,7 +228,8 @@ async fn load_and_hash(
             && share < guarantee
         {
             tracing::warn!(
-                "{name}: guarantee_percent = {guarantee} keeps room that nobody can use, since its policy has share_percent = {share}"
+                "{name}: guarantee_percent = {guarantee} reserves capacity that the module cannot use, because \
+                 its policy has share_percent = {share}"
             );
         }
         let mut guarded = guarded(&node, &config, &policy);
@@ -283,5 +284,5 @@ pub(crate) fn sha256(bytes: &[u8]) -> String {
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, NodeError> {
     let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|error| NodeError::Internal(format!("work in the background did not end: {error}")))
+    done.map_err(|error| NodeError::Internal(format!("a background task failed: {error}")))
 }

@@ -245,7 +245,7 @@ impl Modules {
         let ended = async { tokio::join!(requests, modules) };
         if tokio::time::timeout(limit, ended).await.is_err() {
             tracing::warn!(
-                "modules did not end within {limit:?} and were cut off; their open turns are rolled back"
+                "modules did not stop within {limit:?} and were aborted; their open turns are rolled back"
             );
         }
         let Some(engine) = self.0.loader.engine() else { return };

@@ -62,7 +62,7 @@ impl Modules {
                 reloaded = async { offered?.await } => match reloaded {
                     Ok(_) => tracing::info!(module = name, took = ?began.elapsed(), "reloaded"),
                     Err(error @ ModuleError::Revoked { .. }) => tracing::error!("{error}"),
-                    Err(error) => tracing::error!("{name} was not reloaded, and the old version goes on: {error}"),
+                    Err(error) => tracing::error!("{name} was not reloaded, and the old version keeps running: {error}"),
                 },
                 () = outdated => {}
             }

@@ -30,7 +30,7 @@ pub struct SignatureError {
 
 #[derive(Debug, thiserror::Error)]
 enum Reason {
-    #[error("there is none; make it with `numax policy sign`")]
+    #[error("it does not exist; create it with `numax policy sign`")]
     Absent,
     // Without the parser's excerpt: the file may be a link to a secret.
     #[error("{} is damaged; make it again with `numax policy sign`", .0.display())]
@@ -50,8 +50,8 @@ enum Reason {
     )]
     Changed(&'static str),
     #[error(
-        "it has the serial {serial}, and this node has accepted another one with {accepted}; to go back to these files, sign \
-         them with a greater serial"
+        "its serial is {serial}, but this node has accepted a signature with serial {accepted}; to go back to \
+         these files, sign them with a higher serial"
     )]
     Superseded { serial: u64, accepted: u64 },
     #[error("{}: {}", .0.display(), .1)]
@@ -149,7 +149,7 @@ impl Verifier {
             if !self.required && self.serials.has(subject.name) {
                 tracing::warn!(
                     module = subject.name,
-                    "it was signed before, and is not now; policy.require_signature would refuse it"
+                    "the module was signed before, but is unsigned now; policy.require_signature would refuse it"
                 );
             }
             return if self.required { Err(Reason::Absent) } else { Ok(None) };

@@ -244,7 +244,7 @@ fn snapshots_may_go_to_a_bucket_and_its_secrets_are_not_shown() {
     assert_eq!((url.to_string().as_str(), url.region.as_deref()), ("s3://backups/a", Some("eu-1")));
     let wrong = from_file("[storage]\nsnapshot_dir = \"gs://backups\"\n").unwrap_err().to_string();
     assert!(
-        wrong.contains("`storage.snapshot_dir`: gs:// is not known") && wrong.contains(":2:16"),
+        wrong.contains("`storage.snapshot_dir`: gs:// is not supported") && wrong.contains(":2:16"),
         "{wrong}"
     );
     let aws = [("AWS_SECRET_ACCESS_KEY", "hush")].into_iter().collect();
@@ -287,7 +287,11 @@ fn wrong_files_say_where() {
             "did you mean `network.listen`",
         ),
         ("[storage]\ndurability = \"fsinc\"\n", "`storage.durability`: `fsinc` is not known", ":2:14"),
-        ("[http]\nmax_head = \"1KiB\"\n", "`http.max_head`: `1KiB`: a head may have from 8KiB", ":2:12"),
+        (
+            "[http]\nmax_head = \"1KiB\"\n",
+            "`http.max_head`: `1KiB`: the limit on request headers must be from 8KiB",
+            ":2:12",
+        ),
         ("[storage]\ncache_rows = \"many\"\n", "`many` is not a whole number", ":2:14"),
         ("[network]\npeers = 1\n", "`network.peers` must be a list of strings", "this is a"),
         (

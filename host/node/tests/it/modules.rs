@@ -351,7 +351,7 @@ async fn a_reload_whose_init_never_ends_gives_way_to_the_next() {
     };
     let both = tokio::time::timeout(Duration::from_secs(120), async { tokio::join!(stuck, mended) }).await;
     let (stuck, mended) = both.expect("the second waits for the first");
-    assert!(stuck.unwrap_err().to_string().contains("a later one came"));
+    assert!(stuck.unwrap_err().to_string().contains("a later version"));
     mended.unwrap();
     site.end().await;
 }
@@ -368,7 +368,7 @@ async fn a_grant_that_stays_because_other_code_has_failed_is_told() {
     std::fs::write(&reactor.path, other).unwrap();
     let failing = ModuleConfig { env: env("TRAP_INIT", "1"), ..reactor };
     let error = site.modules.replace(failing).await.unwrap_err().to_string();
-    assert!(error.contains("the old version still has"), "{error}");
+    assert!(error.contains("the old version keeps the grants"), "{error}");
     assert_eq!(site.modules.status("reactor").unwrap().refused, Some(error));
     site.end().await;
 }

@@ -53,7 +53,7 @@ async fn a_peer_whose_clock_was_a_year_ahead_is_named_and_what_is_written_here_s
         let lines = logs::of(&ahead.to_string());
         lines.into_iter().filter(|line| line.contains(what)).collect::<Vec<_>>()
     };
-    let lines = told("the clock of a node is ahead of this one; set it right");
+    let lines = told("another node's clock is ahead of this node's");
     assert_eq!(lines.len(), 1, "once, and not for each batch: {lines:?}");
     assert!(lines[0].starts_with("WARN") && lines[0].contains("by_ms=3153"), "{lines:?}");
     let clocks = a.replica.clocks();
@@ -75,7 +75,7 @@ async fn a_peer_whose_clock_was_a_year_ahead_is_named_and_what_is_written_here_s
     assert_eq!(told("it was set back"), [""; 0]);
     b.increment("c", 1).await;
     a.reaches("c", 5).await;
-    let lines = told("this node's clock is behind what it has written before");
+    let lines = told("this node's clock is behind its own earlier writes");
     assert_eq!(lines.len(), 1, "{lines:?}");
     assert!(b.replica.clocks().set_back_ms > 300 * 24 * 3600 * 1000);
     assert_eq!(a.get("both").await.as_deref(), Some("after"));

@@ -38,8 +38,8 @@ impl Clocks {
                     tracing::warn!(
                         %node,
                         by_ms,
-                        "the clock of a node is ahead of this one; set it right. Its writes are merged, and until then \
-                         win over others made at the same time; its time is not adopted here"
+                        "another node's clock is ahead of this node's; correct the wrong clock. Until then, that \
+                         node's writes win over concurrent ones. This node does not adopt its time"
                     );
                 }
             }
@@ -54,11 +54,11 @@ impl Clocks {
             (0, 1..) => tracing::warn!(
                 %node,
                 by_ms,
-                "this node's clock is behind what it has written before: it was set back; set it right. Times go on from \
-                 the last one, so nothing is lost, and its writes win over others made at the same time"
+                "this node's clock is behind its own earlier writes, so it was set back; correct it. No data is \
+                 lost, but until the clock catches up, this node's writes win over concurrent ones"
             ),
             (1.., 0) => {
-                tracing::info!(%node, "this node's clock has caught up with what it has written before")
+                tracing::info!(%node, "this node's clock has caught up with its earlier writes")
             }
             _ => {}
         }

@@ -91,7 +91,7 @@ impl Core {
         if self.show_rows_at(synced) {
             tracing::warn!(
                 bytes = self.log.end() - synced,
-                "what was written and not synced is not shown any more; it may be there again after a restart"
+                "writes that were not synced to disk are now hidden; they may reappear after a restart"
             );
         }
     }
@@ -109,7 +109,7 @@ impl Core {
         let mut earlier = match self.rows_at(position) {
             Ok(earlier) => earlier,
             Err(error) => {
-                tracing::error!(%error, "what was written and not synced cannot be taken back");
+                tracing::error!(%error, "cannot roll back the writes that were not synced to disk");
                 return false;
             }
         };

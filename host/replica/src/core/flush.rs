@@ -331,7 +331,7 @@ impl Core {
             if !wrote.lacks_room && self.disk.check_room(0).is_ok() {
                 tracing::warn!(
                     error,
-                    "the rows that came from other nodes cannot be written; they are asked for again"
+                    "cannot write the rows received from other nodes; requesting them again"
                 );
                 self.abandon_transfer();
             }

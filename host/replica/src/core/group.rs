@@ -193,7 +193,7 @@ impl Core {
         room.map_err(no_room)?;
         match self.flushed.failure() {
             Some(reason) if self.lag_bytes() > self.config.max_lag_bytes => Err(CommitError::Unavailable(
-                format!("the engine cannot be written, and the log must not run further ahead: {reason}"),
+                format!("cannot write to the storage engine, and the log is too far ahead of it: {reason}"),
             )),
             _ => Ok(()),
         }
@@ -321,7 +321,7 @@ impl Core {
 }
 
 fn no_room(low: Low) -> CommitError {
-    CommitError::Unavailable(format!("{low}; free some space, and the node goes on by itself"))
+    CommitError::Unavailable(format!("{low}; free some space, and the node will accept writes again"))
 }
 
 impl Group {

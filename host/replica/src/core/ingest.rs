@@ -140,7 +140,7 @@ impl Core {
         let applied = self.apply_remote(group, bytes, now_ms);
         self.now.limit_reads(None);
         if let Err(error @ CoreError::Oversized) = &applied {
-            tracing::warn!(batch = %dot, "a batch of a peer has to come by a state transfer: {error}");
+            tracing::warn!(batch = %dot, "a peer's batch cannot be applied, and needs a state transfer: {error}");
             self.oversized.set(dot.origin, dot.seq);
         }
         applied
@@ -215,9 +215,9 @@ impl Core {
             tracing::error!(
                 node = %dot.origin.node,
                 batch = %dot,
-                "two different batches were written under one name: the memory of a running node was copied (a machine was \
-                 cloned or put back while it ran). From now on both write under names of their own; what they wrote under the \
-                 same one may differ between nodes until writes pause and they compare their rows"
+                "two different batches have the same id, probably because a running machine was cloned or rolled \
+                 back with its memory. Both nodes now use new ids. The affected values may differ between nodes \
+                 until writes pause and the nodes compare their rows"
             );
         }
     }

@@ -41,7 +41,7 @@ impl Core {
         let allowed = GROUP_READS.max(self.now.staging.read_bytes() + batch.reads());
         for op in batch.ops {
             if self.now.staging.read_bytes() > allowed {
-                let why = "values that the turn changes have grown by far since it wrote them; try again";
+                let why = "values that the turn changes have grown too much since it wrote them; try again";
                 return Err(CoreError::Refused(CommitError::Unavailable(why.to_string())));
             }
             ops.extend(self.resolve(origin, hlc, op)?);
@@ -124,7 +124,7 @@ impl Core {
             let before = self.before(group);
             if let Err(error) = self.thin_out_row(group, &name, now_ms) {
                 self.undo(group, before);
-                tracing::warn!(%error, "a row that many wrote at once stays as large as it is");
+                tracing::warn!(%error, "cannot shrink a row that has many concurrent writes");
             }
         }
     }
@@ -165,7 +165,7 @@ impl Core {
             }
             What::Text { writer, .. } if writer != origin => {
                 // Another process may have used the same client clocks under the old origin.
-                let why = "the process writes under another name since the text was edited; try again";
+                let why = "the node's writer id changed after the text was edited; try again";
                 return Err(CoreError::Refused(CommitError::Unavailable(why.to_string())));
             }
             What::Text { update, .. } => {

@@ -13,9 +13,10 @@ impl LowSpace {
             Err(low) if !self.0 => tracing::error!(
                 free_bytes = low.free,
                 kept_bytes = low.kept,
-                "the disk is nearly full: writes are refused, reads go on; free some space, and the node goes on by itself"
+                "the disk is nearly full: the node refuses writes and still serves reads; free some space, and it \
+                 will accept writes again"
             ),
-            Ok(()) if self.0 => tracing::info!("there is space on the disk again: writes are taken"),
+            Ok(()) if self.0 => tracing::info!("the disk has free space again; the node accepts writes"),
             _ => {}
         }
         self.0 = room.is_err();

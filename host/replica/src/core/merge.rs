@@ -62,7 +62,8 @@ impl Merge<'_> {
             Rule::Unite => row::united(&ours, theirs),
             Rule::Merge | Rule::Replace => row::merged(&ours, self.we_know, theirs, self.they_know),
         };
-        let merged = merged.ok_or_else(|| invalid("a page of state leaves out a value that is not here"))?;
+        let merged =
+            merged.ok_or_else(|| invalid("a state transfer page omits a value that this node lacks"))?;
         match entries::shown(kind, ours.first(), merged.first()) {
             None => {}
             Some(gone @ (OpKind::Remove | OpKind::Clear)) => note(changes, kind, key, sub, gone),
@@ -91,7 +92,7 @@ impl Merge<'_> {
         let theirs = if let Some(Content::Text(theirs)) = theirs { Some(theirs) } else { None };
         // The last writer is not known.
         let last: Option<Dot> = into.heads.first().copied();
-        let last = last.ok_or_else(|| invalid("a page of state has rows that no batch wrote"))?;
+        let last = last.ok_or_else(|| invalid("a state transfer page has rows that no batch wrote"))?;
         let mut rows = StagedRows::new(&into.shared, &mut into.staging, Kind::Doc, key);
         let alone = theirs.is_none().then(|| Union::alone(ours)).transpose()?;
         let adds = match alone.as_ref().or(self.unions.get(key)) {
@@ -99,7 +100,7 @@ impl Merge<'_> {
             _ => {
                 let union = Union::of(ours, theirs.cloned().unwrap_or_default())?;
                 if !union.write(ours, &mut rows, key, last)? {
-                    return Err(invalid("a text has changed while it was merged"));
+                    return Err(invalid("a text changed while it was being merged"));
                 }
                 union.adds
             }

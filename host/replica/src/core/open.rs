@@ -39,7 +39,7 @@ impl Core {
         let disk = planted::disk(disk, |bug| config.has_bug(bug));
         let (meta, found) = (Meta::new(config.node), Meta::of(&*disk, config.node)?);
         let next = generations.next().unwrap_or_else(|error| {
-            tracing::warn!(%error, "the rows of a state transfer cannot be read; it starts over");
+            tracing::warn!(%error, "cannot read the rows of an unfinished state transfer; restarting it");
             None
         });
         let begun = next.is_some();

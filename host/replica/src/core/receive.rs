@@ -288,7 +288,7 @@ impl Core {
     pub fn abandon_transfer(&mut self) {
         if self.incoming.take().is_some() {
             if let Err(error) = self.generations.discard() {
-                tracing::warn!(%error, "rows that are not needed any more cannot be removed");
+                tracing::warn!(%error, "cannot remove rows that are no longer needed");
             }
             self.log.reader().set_unlogged(&self.now.unlogged);
             self.advertise_anew();
@@ -325,7 +325,7 @@ impl Core {
                 done
             }
             // Also one that was to take that place, if those batches have come first.
-            _ => Err(invalid("a page of state came that does not follow the last one")),
+            _ => Err(invalid("a state transfer page arrived out of order")),
         }
     }
 
@@ -339,7 +339,7 @@ impl Core {
     fn begin_transfer(&mut self, page: &Page) -> Result<(), CoreError> {
         if self.incoming.is_none() && self.saved.makes_room() {
             return Err(CoreError::Refused(CommitError::Unavailable(
-                "the disk is short; the log is trimmed first".to_string(),
+                "the disk is low on space; trimming the log first".to_string(),
             )));
         }
         let rule = self.incoming.as_ref().map_or(Rule::Merge, |incoming| incoming.rule);
@@ -347,12 +347,14 @@ impl Core {
             // Without those batches, what they removed would stay.
             self.abandon_transfer();
             return Err(invalid(
-                "the peer whose rows differ is ahead by now; the rows will be compared again",
+                "the peer with different rows has newer writes now; the rows will be compared again",
             ));
         }
         let distrusted = rule == Rule::Replace;
         if distrusted && !page.vector.covers_vector(&self.unlogged()) {
-            return Err(invalid("the sender of a page of state lacks what only damaged rows have here"));
+            return Err(invalid(
+                "the sender of a state transfer lacks writes that this node has only in damaged rows",
+            ));
         }
         let (rows, _) = Generation::load(self.generations.begin()?, &self.config)?;
         let mut incoming = Incoming::new(rows, rule);

@@ -86,7 +86,7 @@ impl<'a> Replay<'a> {
             } else if record.source != Source::Transfer {
                 // The log has everything before this batch, unless that came by a state transfer whose rows are lost.
                 let detail =
-                    format!("the log goes on with {}, and what comes before is not there", batch.dot());
+                    format!("the log continues with batch {}, but earlier batches are missing", batch.dot());
                 return Err(CoreError::RowsLost(detail));
             }
         }

@@ -38,7 +38,7 @@ impl Core {
         }
         Box::new(move || {
             if let Some(Err(error)) = sync.map(|sync| sync.run()) {
-                tracing::error!(%error, "the log could not be synced for a peer");
+                tracing::error!(%error, "cannot sync the log to confirm a copy to a peer");
                 return Err(error.to_string());
             }
             Ok(Told::Stored(Some(stored)))

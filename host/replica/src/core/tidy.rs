@@ -213,14 +213,14 @@ impl Core {
             if self.is_distrusted() || !stands && !is_disk_full {
                 return None;
             }
-            let why = if stands { "does not progress" } else { "leaves the log no room on the disk" };
-            tracing::warn!("the state transfer {why}; it will start over");
+            let why = if stands { "is making no progress" } else { "leaves no disk space for the log" };
+            tracing::warn!("the state transfer {why}; restarting it");
             self.abandon_transfer();
         }
         if !self.saved.looked {
             self.saved.looked = true;
             self.saved.position = self.saved_position().unwrap_or_else(|error| {
-                tracing::warn!(%error, "the saved copy of the rows cannot be read; another one is made");
+                tracing::warn!(%error, "cannot read the checkpoint of the rows; creating a new one");
                 None
             });
             if self.saved.position.is_some() {
@@ -293,13 +293,15 @@ impl Core {
             Ok(()) => (self.saved.looked, self.saved.verified) = (false, None),
             Err(KvError::Closed) => {}
             Err(error @ KvError::NoCheckpoint) => {
-                tracing::warn!("{error}. Until then damaged rows can come only from peers or a snapshot");
+                tracing::warn!(
+                    "{error}. Until then, damaged rows can be recovered only from peers or a snapshot"
+                );
                 (self.saved.position, self.saved.verified) = (None, self.saved.begun);
             }
             Err(error) => {
                 // The last one may have made room for it.
                 self.saved.position = self.saved_position().unwrap_or_default();
-                tracing::warn!(%error, "no checkpoint of the rows can be made now; the log is kept until the next try")
+                tracing::warn!(%error, "cannot create a checkpoint of the rows; keeping the log until the next attempt")
             }
         }
     }

@@ -208,7 +208,7 @@ impl Draft {
             && self.list_get(key, id)?.is_none()
         {
             return Err(DraftError::Invalid(format!(
-                "the list {} has no such element, and no room beside its id",
+                "the list {} has no such element, and no position is free beside its id",
                 named(key)
             )));
         }
@@ -243,7 +243,7 @@ impl Draft {
             .with_places(|places| places.between(key, side, left.as_ref(), right.as_ref(), mine));
         new.ok_or_else(|| {
             DraftError::Invalid(format!(
-                "the list {} takes nothing there: the id would have more than {MAX_POSITION} bytes",
+                "cannot insert at this position of the list {}: the id would exceed {MAX_POSITION} bytes",
                 named(key)
             ))
         })

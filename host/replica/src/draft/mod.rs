@@ -260,7 +260,7 @@ impl Draft {
                     tracing::error!(
                         family = kind.config_name(),
                         key = named(key),
-                        "{error} (said of the first damaged row only)"
+                        "{error} (only the first damaged row is logged)"
                     );
                 }
             })
@@ -284,10 +284,10 @@ pub enum DraftError {
     #[error("a row has to be loaded first")]
     Miss(Miss),
     /// Somebody else edits the text. Wait for the turn, admit the permit, and call again: the draft is as before.
-    #[error("the text {:?} is being edited by somebody else", .0.key())]
+    #[error("the text {:?} is being edited by another turn", .0.key())]
     Busy(Busy),
     /// See [`Draft::set_full`]. The draft is as before the call.
-    #[error("nothing but removals is taken")]
+    #[error("only removals are allowed")]
     Full,
     /// An argument or the batch is beyond a limit. The draft is as before the call.
     #[error("{0}")]

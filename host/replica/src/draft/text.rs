@@ -215,7 +215,7 @@ impl Draft {
     pub fn text_diff(&mut self, key: &Key, since: Option<&[u8]>) -> Result<Bytes, DraftError> {
         let known = since.map(read_state_vector).transpose();
         let known =
-            known.map_err(|_| DraftError::Invalid("the bytes are no Yjs state vector".to_string()))?;
+            known.map_err(|_| DraftError::Invalid("the bytes are not a Yjs state vector".to_string()))?;
         self.text_look(key, |open| {
             if let Some(rich) = &open.rich {
                 return rich.diff(&known.unwrap_or_default()).map(Bytes::from);
@@ -410,8 +410,8 @@ impl Draft {
                 Acquired::Busy(busy) => return Err(DraftError::Busy(busy)),
                 Acquired::Deadlock => {
                     return Err(DraftError::Unavailable(format!(
-                        "the text {} is being edited by somebody who waits for a text that is edited here; edit texts \
-                         in the same order everywhere",
+                        "the text {} is being edited by a turn that waits for one of this turn's texts; edit \
+                         texts in the same order everywhere",
                         named(key)
                     )));
                 }

@@ -118,11 +118,11 @@ impl Cost {
         [
             (self.ops, MAX_BATCH_OPS, "operations"),
             (self.bytes, MAX_BATCH_BYTES, "bytes"),
-            (self.dots, MAX_BATCH_DOTS, "writes that its removals take out"),
+            (self.dots, MAX_BATCH_DOTS, "removed writes"),
             (
                 self.replaces,
                 MAX_REPLACED,
-                "bytes of stored values that it changes or removes, a text's sixteen times",
+                "bytes of changed or removed stored values (a text counts sixteen times)",
             ),
         ]
     }

@@ -52,7 +52,7 @@ pub(crate) fn open(
     let start = found.first().unwrap_or(&last).segment.start;
     if start > from {
         return Err(CoreError::RowsLost(format!(
-            "they include the log up to position {from}, and what is left of it begins at {start}"
+            "they include the log up to position {from}, but the remaining log begins at {start}"
         )));
     }
     if last.end < synced {
@@ -87,7 +87,7 @@ pub(crate) fn open(
             offset,
             bytes = last.end - at,
             detail,
-            "the log ends with a record that was not written whole; it is cut off"
+            "the log ends with an incomplete record; truncating it"
         );
         last.file.truncate(offset).map_err(LogError::from)?;
         last.file.sync().map_err(LogError::from)?;
@@ -96,7 +96,7 @@ pub(crate) fn open(
     let before = found.into_iter().map(|part| Arc::new(part.segment)).collect();
     let mut log = finish(disk, before, last.segment, last.file, segment_bytes, Some(end));
     if let Some(error) = unproven {
-        log.give_up(&format!("after a crash the end of the log has to be copied: {error}"));
+        log.give_up(&format!("cannot copy the end of the log to recover from a crash: {error}"));
     }
     Ok(log)
 }
@@ -149,7 +149,7 @@ fn copy_synced(part: &Found, file: &dyn DiskFile) -> Result<(), LogError> {
             return Err(damaged(
                 &part.segment,
                 part.segment.start + at,
-                "the file became shorter while it was read",
+                "the file shrank while it was being read",
             ));
         }
         file.append(&bytes)?;
@@ -162,7 +162,7 @@ fn missing(synced: u64) -> LogError {
     LogError::Corrupt {
         file: DIR.to_string(),
         offset: synced,
-        detail: "the log ends before this position, which was there".to_string(),
+        detail: "the log ends before this position, which it had reached earlier".to_string(),
     }
 }
 
@@ -224,7 +224,7 @@ fn find(disk: &Arc<dyn Disk>, synced: u64) -> Result<Vec<Found>, LogError> {
                 return Err(damaged(
                     &segment,
                     *start,
-                    "the segment before does not end where this one begins",
+                    "the previous segment does not end where this one begins",
                 ));
             }
             // It was synced before the first record went into it, so nothing is lost with it; where there are records,

@@ -70,7 +70,7 @@ impl Scanner {
                 Parsed::Partial(need) => {
                     let left = usize::try_from(self.until - self.at).unwrap_or(usize::MAX);
                     if need > left || !self.fill(need.max(CHUNK).min(left))? {
-                        return Ok(Step::Bad { detail: "the record is cut off" });
+                        return Ok(Step::Bad { detail: "the record is truncated" });
                     }
                 }
             }

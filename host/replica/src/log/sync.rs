@@ -62,7 +62,7 @@ impl LogSync {
     pub(crate) fn run(&self) -> Result<(), DiskError> {
         let mut failed = self.syncs.failed();
         if *failed {
-            let source = io::Error::other("an earlier sync failed, so this one would prove nothing");
+            let source = io::Error::other("an earlier sync failed, so later syncs cannot be trusted");
             return Err(DiskError::Io { what: "syncing the log".to_string(), source });
         }
         // Another job may have done it meanwhile.

@@ -214,7 +214,7 @@ impl Log {
         }
         if let Err(error) = self.file.append(bytes) {
             if let Err(cut) = self.file.truncate(len) {
-                self.broken = Some(format!("{error}; cutting off the half-written record failed too: {cut}"));
+                self.broken = Some(format!("{error}; truncating the incomplete record also failed: {cut}"));
             }
             return Err(error.into());
         }
@@ -237,7 +237,7 @@ impl Log {
             Err(error) => {
                 // After any other error nobody knows what reached the disk.
                 if !matches!(&error, LogError::Disk(error) if error.passes()) {
-                    self.broken = Some(format!("making a segment of the log failed: {error}"));
+                    self.broken = Some(format!("cannot create a log segment: {error}"));
                 }
                 return Err(error);
             }

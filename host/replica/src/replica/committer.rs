@@ -73,7 +73,7 @@ pub(super) fn start(
             result
         };
         if let Err(error) = &result {
-            tracing::error!(error, "the datastore could not be closed in order");
+            tracing::error!(error, "the datastore did not close cleanly");
         }
         close_engine(&inner);
         drop(lock);
@@ -93,7 +93,7 @@ impl Drop for Ended {
         self.0.closed.send_if_modified(|closed| {
             let unexpected = closed.is_none();
             closed.get_or_insert_with(|| {
-                Err("the committer ended by a fault of numax; restart the node".to_string())
+                Err("the committer stopped because of a bug in numax; restart the node".to_string())
             });
             unexpected
         });
@@ -113,7 +113,7 @@ fn close_engine(inner: &Inner) {
         }
         thread::sleep(Duration::from_millis(5));
     }
-    tracing::warn!("a read of the engine does not end; its files stay open until it does");
+    tracing::warn!("a read of the storage engine is stuck; its files stay open until the read returns");
 }
 
 fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<thread::JoinHandle<()>, OpenError> {

@@ -52,7 +52,7 @@ impl Inner {
             if durable.failed.is_none()
                 && let Health::ReadOnly(reason) = core.health()
             {
-                tracing::error!(reason, "the datastore is read-only until the node is started again");
+                tracing::error!(reason, "the datastore is read-only until the node is restarted");
                 durable.failed = Some(reason);
                 return true;
             }

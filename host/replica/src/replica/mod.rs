@@ -345,7 +345,7 @@ impl Replica {
         let mut closed = self.inner.closed.subscribe();
         match closed.wait_for(Option::is_some).await {
             Ok(result) => result.clone().unwrap_or(Ok(())),
-            Err(_) => Err("the committer is gone".to_string()),
+            Err(_) => Err("the committer has stopped".to_string()),
         }
     }
 }
@@ -358,6 +358,6 @@ impl std::fmt::Debug for Replica {
 
 fn unexpected(response: &Response) -> CommitError {
     CommitError::Unavailable(format!(
-        "the committer answered something else ({response:?}); this is a fault of numax"
+        "the committer sent an unexpected response ({response:?}); this is a bug in numax"
     ))
 }

@@ -151,7 +151,7 @@ impl Known {
 }
 
 fn damaged(error: numax_crdt::CodecError) -> KvError {
-    KvError::Corrupt { detail: format!("the engine's notes cannot be read: {error}") }
+    KvError::Corrupt { detail: format!("cannot read the storage engine's metadata: {error}") }
 }
 
 /// `Ok` when rows are this node's, or nobody's yet.

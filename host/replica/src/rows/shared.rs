@@ -202,8 +202,8 @@ impl Shared {
     pub(crate) fn note(&self, error: &KvError) {
         if matches!(error, KvError::Corrupt { .. }) && self.is_first_damage() {
             tracing::error!(
-                "{error}; all rows are asked of peers. A restart rebuilds them from the log, and `numax repair` says what \
-                 else helps (said of the first damaged row only)"
+                "{error}; fetching all rows from peers. A restart rebuilds them from the log, and `numax repair` \
+                 lists other options (only the first damaged row is logged)"
             );
         }
     }

@@ -107,7 +107,7 @@ impl StateView {
         let page = engine_scan(&*self.rows, &range, 1)?;
         let Some((row, _)) = page.rows.first() else { return Ok(None) };
         let key = name::parse(row).map(|(_, key, _)| key);
-        key.map(Some).ok_or_else(|| KvError::Corrupt { detail: "a row has a name that is none".to_string() })
+        key.map(Some).ok_or_else(|| KvError::Corrupt { detail: "a row has an invalid name".to_string() })
     }
 
     /// The number of keys and the bytes of rows of each family, in the order of [`Kind::ALL`]. Reads every row.

@@ -115,7 +115,7 @@ fn a_full_disk_refuses_writes_and_nothing_else() {
             matches!(refused, CommitError::Unavailable(_)) && written > 100,
             "{engine}: {refused} ({written})"
         );
-        assert!(refused.to_string().contains("goes on by itself"), "{refused}");
+        assert!(refused.to_string().contains("will accept writes again"), "{refused}");
         assert_eq!(replica.trouble(), Some(Trouble::DiskFull));
         check(&replica, written, "when writes are refused");
         disk.fill(0);

@@ -105,7 +105,7 @@ fn a_turn_replaces_so_many_bytes_and_weighs_by_them() {
             write(&mut draft, &map, &[field]).unwrap();
         }
         let text = refusal(write(&mut draft, &map, &[67]), "one more");
-        assert!(text.contains("or removes, a text's sixteen times, the limit is 67108864"), "{text}");
+        assert!(text.contains("(a text counts sixteen times), the limit is 67108864"), "{text}");
         assert!(draft.bytes() < 10_000 && draft.weight() > 4_000_000 && draft.is_nearly_full());
     }
 }
@@ -119,7 +119,7 @@ fn a_turn_is_refused_whose_rows_have_grown_by_far_before_its_commit() {
     let early = node.batch(all);
     fill(&mut node, 20);
     let refused = node.one(Request::Commit(early)).unwrap_err().to_string();
-    assert!(refused.contains("have grown by far"), "{refused}");
+    assert!(refused.contains("have grown too much"), "{refused}");
     node.commit(all);
 }
 

@@ -274,7 +274,9 @@ fn editors_elsewhere_exchange_vectors_diffs_and_updates() {
     let mut draft = node.draft();
     draft.text_apply_update(&key("t"), &update).unwrap();
     assert!(draft.take().is_empty(), "what is known is no edit");
-    assert!(invalid(draft.text_apply_update(&key("t"), &diff[..diff.len() - 1])).contains("no Yjs update"));
+    assert!(
+        invalid(draft.text_apply_update(&key("t"), &diff[..diff.len() - 1])).contains("not a Yjs update")
+    );
     assert!(invalid(draft.text_apply_update(&key("elsewhere"), &update)).contains("does not have"));
     assert!(invalid(draft.text_diff(&key("t"), Some(&[9]))).contains("state vector"));
     let mut forger = Document::new(client_id(&node.core.origin().unwrap()));
@@ -326,7 +328,7 @@ fn one_turn_edits_few_large_texts() {
     }
     let mut draft = node.draft();
     keys[..4].iter().for_each(|key| draft.text_insert(key, 0, "y").unwrap());
-    assert!(invalid(draft.text_insert(&keys[4], 0, "y")).contains("a text's sixteen times"));
+    assert!(invalid(draft.text_insert(&keys[4], 0, "y")).contains("a text counts sixteen times"));
 }
 
 #[test]
@@ -337,7 +339,7 @@ fn what_a_turn_adds_to_texts_counts_for_their_folds() {
     }
     let (mut draft, chunk) = (node.draft(), "y".repeat(1_000_000));
     keys[..2].iter().for_each(|key| draft.text_insert(key, 0, &chunk).unwrap());
-    assert!(invalid(draft.text_insert(&keys[2], 0, &chunk)).contains("a text's sixteen times"));
+    assert!(invalid(draft.text_insert(&keys[2], 0, &chunk)).contains("a text counts sixteen times"));
 }
 
 #[test]

@@ -378,7 +378,7 @@ fn pages_that_do_not_fit_are_refused_and_change_nothing() {
     let before = new.core.transfer_state().unwrap();
     let next = new.page(&mut old, 500);
     new.transfer(Request::Peer(Ask::TakePage(next.clone()))).unwrap();
-    assert!(refused(&mut new, next).contains("does not follow"));
+    assert!(refused(&mut new, next).contains("out of order"));
     // Who knows less than the sender of the first page cannot go on.
     let request = PageRequest {
         from: before.from,

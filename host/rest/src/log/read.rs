@@ -26,15 +26,16 @@ impl<R: BufRead> Lines<R> {
     /// When it is not that of an exported log, or another program's.
     pub fn new(input: R) -> Result<Self, RestError> {
         let mut lines = Self { input, line: 0, complete: false };
-        let first =
-            lines.object()?.ok_or_else(|| lines.wrong("it is empty, and no log exported by numax"))?;
+        let first = lines
+            .object()?
+            .ok_or_else(|| lines.wrong("the file is empty; expected the output of `numax log export`"))?;
         match first.get("numax_log").and_then(Json::as_u64) {
             Some(VERSION) => {}
             Some(version) => {
                 let detail = format!("it has version {version}, this program reads {VERSION}");
                 return Err(lines.wrong(detail));
             }
-            None => return Err(lines.wrong("this is no log exported by numax")),
+            None => return Err(lines.wrong("the file is not the output of `numax log export`")),
         }
         lines.complete = first.get("complete").and_then(Json::as_bool).unwrap_or(false);
         Ok(lines)
@@ -82,20 +83,20 @@ impl<R: BufRead> Lines<R> {
         }
         serde_json::from_str(&text)
             .map(Some)
-            .map_err(|error| self.wrong(format!("it is no JSON object: {error}")))
+            .map_err(|error| self.wrong(format!("it is not a JSON object: {error}")))
     }
 }
 
 fn batch(object: &Object) -> Read<Bytes> {
     let Dot { origin, seq } = dot(object.get("dot"))?;
-    let op = |op: &Json| read_op(op.as_object().ok_or("`ops` holds something else than operations")?);
+    let op = |op: &Json| read_op(op.as_object().ok_or("`ops` contains an item that is not an operation")?);
     let ops = array(object, "ops")?.iter().map(op).collect::<Read<Vec<Op>>>()?;
     let batch = Batch { origin, seq, heads: dots(object, "heads")?, hlc: hlc(object)?, ops };
     let bytes = batch.encode();
     // What no peer would take is not applied here either.
     match Batch::decode(bytes.clone()) {
         Ok(again) if again == batch => Ok(bytes),
-        Ok(_) => Err("it does not lead back to itself".to_string()),
+        Ok(_) => Err("the batch changes when it is encoded again".to_string()),
         Err(error) => Err(error.to_string()),
     }
 }
@@ -128,23 +129,23 @@ fn array<'a>(object: &'a Object, name: &str) -> Read<&'a [Json]> {
     match object.get(name) {
         None => Ok(&[]),
         Some(Json::Array(items)) => Ok(items),
-        Some(_) => Err(format!("`{name}` is no list")),
+        Some(_) => Err(format!("`{name}` must be an array")),
     }
 }
 
 fn bytes(object: &Object, name: &str) -> Read<Bytes> {
-    let text = object.get(name).and_then(Json::as_str).ok_or_else(|| format!("`{name}` is no text"))?;
+    let text = object.get(name).and_then(Json::as_str).ok_or_else(|| format!("`{name}` must be a string"))?;
     unescape(text).map(Bytes::from).map_err(|error| error.to_string())
 }
 
 fn hlc(object: &Object) -> Read<Hlc> {
     let time = object.get("hlc").and_then(Json::as_str).and_then(names::parse_hlc);
-    time.ok_or_else(|| "`hlc` is no time".to_string())
+    time.ok_or_else(|| "`hlc` is not a valid timestamp".to_string())
 }
 
 fn dot(name: Option<&Json>) -> Read<Dot> {
     let dot = name.and_then(Json::as_str).and_then(names::parse_dot);
-    dot.ok_or_else(|| format!("{} is no batch's name", name.unwrap_or(&Json::Null)))
+    dot.ok_or_else(|| format!("{} is not a batch id", name.unwrap_or(&Json::Null)))
 }
 
 fn dots(object: &Object, name: &str) -> Read<Vec<Dot>> {

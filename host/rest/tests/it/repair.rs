@@ -131,7 +131,7 @@ fn a_damaged_meta_json_is_written_anew() {
     fs::write(node.path().join("meta.json"), "{").unwrap();
     assert!(Replica::open(node.config.clone()).is_err());
     let report = repair(node.path(), node.id, false, |_| ()).unwrap();
-    assert_eq!(report.done, ["wrote meta.json again"]);
+    assert_eq!(report.done, ["recreated meta.json"]);
     assert_eq!(node.write(0..0), hash);
 }
 

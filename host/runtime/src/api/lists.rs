@@ -25,7 +25,7 @@ fn place(place: &Place) -> Answer<numax_replica::Place> {
 /// The elements within a range, as many as a page holds.
 async fn elements(session: &mut Session, key: &Key, range: &Range) -> Answer<ListPage> {
     if !range.prefix.is_empty() {
-        return Err(SessionError::Invalid("elements of lists have no prefix".to_owned()));
+        return Err(SessionError::Invalid("a range of list elements cannot have a prefix".to_owned()));
     }
     let bound = |id: &Option<String>| id.as_deref().map(element).transpose();
     let (after, before, limit) = (bound(&range.after)?, bound(&range.before)?, page::limit(range));

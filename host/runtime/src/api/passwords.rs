@@ -50,11 +50,15 @@ async fn hash(data: &mut Data, password: String, salt: Vec<u8>) -> Answer<String
 async fn verify(data: &mut Data, password: String, hash: String) -> Answer<bool> {
     fits("password", password.len(), MAX_LENGTH)?;
     fits("hash", hash.len(), MAX_LENGTH)?;
-    let no_hash = || SessionError::Invalid("this is no hash of Argon2; the password comes first".to_owned());
+    let no_hash = || {
+        SessionError::Invalid(
+            "this is not an Argon2 hash; pass the password first and the hash second".to_owned(),
+        )
+    };
     let hash = PasswordHash::new(&hash).ok().filter(|hash| hash.hash.is_some()).ok_or_else(no_hash)?;
     let (cost, (memory, passes)) = (Params::try_from(&hash).map_err(|_| no_hash())?, MAX_COST);
     if cost.m_cost() > memory || cost.t_cost() > passes {
-        return Err(SessionError::Invalid(format!("a hash may ask for m={memory} and t={passes} at most")));
+        return Err(SessionError::Invalid(format!("a hash can use at most m={memory} and t={passes}")));
     }
     let work = move || Argon2::default().verify_password(password.as_bytes(), &hash);
     match compute(data, Size::Small, u64::from(cost.m_cost()) << 10, work).await? {

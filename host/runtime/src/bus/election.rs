@@ -58,7 +58,7 @@ impl Candidacy {
         if candidacy.change(|modules| modules.push(module.to_owned())) > MAX_MARKS {
             tracing::warn!(
                 module,
-                "more than {MAX_MARKS} modules have timers for one node; those of some go off on every node"
+                "more than {MAX_MARKS} modules have timers that run on one node; some of those timers will run on every node"
             );
         }
         candidacy

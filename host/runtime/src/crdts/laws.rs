@@ -45,7 +45,10 @@ pub(crate) fn check(component: &InstancePre<StoreLimits>, limit: Duration, mib: 
         distinct.extend(states.iter().map(|state| *blake3::hash(state).as_bytes()));
         laws(&states, |a, b| Ok(guest.merge.call(&mut store, (a.to_vec(), b.to_vec()))?.0))?;
     }
-    ensure!(distinct.len() > 1, "`sample` gives the same state for every seed, which tries nothing");
+    ensure!(
+        distinct.len() > 1,
+        "`sample` returns the same state for every seed, so the check would test nothing"
+    );
     Ok(())
 }
 

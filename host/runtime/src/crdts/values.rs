@@ -103,5 +103,7 @@ async fn merge(store: &mut Store<'_>, a: State, b: State) -> Result<State> {
 }
 
 fn no_merger() -> SessionError {
-    SessionError::Invalid(format!("the component must export {EXPORT}, and use no values from within that"))
+    SessionError::Invalid(format!(
+        "the component must export {EXPORT}, and that export must not read or write values"
+    ))
 }

@@ -137,7 +137,7 @@ impl AuditLog {
     /// Why records cannot be written, for as long as that is so.
     pub fn failure(&self) -> Option<String> {
         match lock(&self.writing).map(|since| since.elapsed()) {
-            Some(time) if time >= HUNG => Some(format!("a write has not ended for {} s", time.as_secs())),
+            Some(time) if time >= HUNG => Some(format!("a write has been blocked for {} s", time.as_secs())),
             _ => lock(&self.failure).clone(),
         }
     }

@@ -55,7 +55,8 @@ impl FolderDisks {
                 && let Some(folder) = folders.iter().find(|folder| is_copy_on_write(folder))
             {
                 tracing::warn!(
-                    "several modules write to the disk of {}, where parts of files that were cut off or overwritten count in no share; give each folder a quota of the file system",
+                    "several modules write to the disk of {}, where truncated or overwritten parts of files count \
+                     towards no module's share; set a file system quota for each folder",
                     folder.display()
                 );
             }

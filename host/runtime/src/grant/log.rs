@@ -106,7 +106,8 @@ impl ModuleGrant {
     pub(crate) fn has_log_room(&self) -> bool {
         let has = self.deterministic.is_some() || !self.log_room().is_used_up(Instant::now());
         if !has {
-            self.warn_once("the datastore's disk is nearly full, so the module logs a line a second; make room, and rotate the node's log");
+            self.warn_once("the datastore's disk is nearly full, so the module may log only one line a second; free some space, \
+                and rotate the node's log");
         }
         has
     }

@@ -278,7 +278,7 @@ impl ModuleGrant {
         }
         if denial::is_metadata_service(capability, &subject.text()) {
             // Whoever chooses a URL can cause this line, so it is no advice.
-            tracing::warn!(module = %self.name, "denied: a cloud's metadata service, which gives out the machine's credentials, would take {line}");
+            tracing::warn!(module = %self.name, "denied: the address is a cloud's metadata service, which exposes the machine's credentials; allowing it would need {line}");
         } else {
             // `numax dev` reads the field `policy_line`.
             tracing::warn!(target: "numax::denied", module = %self.name, policy_line = %line, "capability denied; to allow it, add this grant under [capabilities], or merge it into the line of the same name");
@@ -331,7 +331,7 @@ impl ModuleGrant {
             self.exceeded(quota);
             let quota = quota.name();
             SessionError::Quota(format!(
-                "{quota} = {0}; try again in {1} ms, but a turn that writes more than {0} at once never passes",
+                "{quota} = {0}; try again in {1} ms. A single turn that writes more than {0} always fails",
                 bucket.per_second(),
                 wait.as_millis() + 1
             ))

@@ -109,7 +109,8 @@ impl ModuleGrant {
 
     /// Waits until the module may attempt a connection.
     pub(crate) async fn pace_connect(&self, server: SocketAddr) {
-        const WARNING: &str = "the module's connections wait: it opens more than 2000 a second; to replace that limit, set bytes_sent_per_sec under [quotas] in its policy";
+        const WARNING: &str = "the module's connections are throttled to 2000 new ones a second; to replace that limit, set \
+            bytes_sent_per_sec under [quotas] in its policy";
         match self.has_send_quota() {
             _ if server.ip().to_canonical().is_loopback() => {}
             true => self.pace_sending(3 * PACKET_HEADERS).await,
@@ -119,7 +120,8 @@ impl ModuleGrant {
 
     /// Waits until the module may send a DNS query.
     pub(crate) async fn pace_lookup(&self) {
-        const WARNING: &str = "the module's look-ups wait: it asks for more than 20 names a second for each 512 KiB of its bytes_sent_per_sec; set or raise that under [quotas] in its policy";
+        const WARNING: &str = "the module's DNS lookups are throttled to 20 a second for each 512 KiB of its bytes_sent_per_sec; set or \
+            raise that under [quotas] in its policy";
         self.pace_flow(&self.lookups, WARNING).await;
     }
 

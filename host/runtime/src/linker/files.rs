@@ -33,7 +33,7 @@ pub(crate) fn answer<T>(
     };
     // No denial: the system gives that code for other reasons too.
     if matches!(code, ErrorCode::NotPermitted) {
-        data.session.grant().warn_once("a call on files was not permitted; a change needs `write = true` for its folder, and no path or link may lead out of that");
+        data.session.grant().warn_once("a file operation was denied; a change needs `write = true` for its folder, and a path or link must stay inside that folder");
     }
     Ok((Err(code),))
 }

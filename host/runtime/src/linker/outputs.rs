@@ -98,8 +98,7 @@ fn bodies(l: &mut Wraps<'_>) -> Result<()> {
 }
 
 /// Of a body that is not what its head has announced.
-const NOT_WHOLE: &str = "the guest ended a body that is not what it had announced, and it is cut off: content-length must \
-                         be the number of bytes that are written, or be left out";
+const NOT_WHOLE: &str = "the response was aborted because its body does not match its content-length; send the exact number of bytes, or omit the header";
 
 type Trailers = Option<Resource<types::Trailers>>;
 
@@ -166,7 +165,7 @@ async fn close(data: &mut Data, stream: u32) -> Result<()> {
     let dropped = Out::drop(&mut data.table, Resource::new_own(stream));
     let dropped = match holds_others_up {
         true => Box::pin(timeout(LAST_BYTES, dropped)).await.unwrap_or_else(|_| {
-            Err(format_err!("it holds a lock or a document, and closes a socket whose server does not read; flush it before locking"))
+            Err(format_err!("the module closed a socket with unsent data while it held a lock or a document; flush the socket before taking the lock"))
         }),
         false => dropped.await,
     };

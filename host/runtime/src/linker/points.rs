@@ -166,7 +166,7 @@ fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
     point!(l, "wasi:io/streams", "[method]output-stream.write", unless stdio(d, &o), |d, o: Output, b: Vec<u8>| {
         // wasmtime would take any length for a file.
         if d.outputs.direct.get(&o.rep()) == Some(&Direct::File) && b.len() > FILE_WRITE {
-            wasmtime::bail!("a write of {} bytes is more than check-write has permitted", b.len());
+            wasmtime::bail!("a write of {} bytes exceeds what check-write permitted", b.len());
         }
         written!(d, o, b.len() as u64, Out::write(&mut d.table, o, b))
     });

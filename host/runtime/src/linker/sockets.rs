@@ -65,12 +65,12 @@ fn admit(network: &Network, protocol: Protocol) -> SocketResult<FilePermit> {
         Protocol::Tcp => (
             Capability::Tcp,
             policy.tcp(),
-            "opens a TCP socket; list where to, as network.tcp = [\"HOST:PORT\"]",
+            "opens a TCP socket; allow its destination with network.tcp = [\"HOST:PORT\"]",
         ),
         Protocol::Udp => (
             Capability::Udp,
             policy.udp(),
-            "opens a UDP socket; list where to, as network.udp = [\"HOST:PORT\"]",
+            "opens a UDP socket; allow its destination with network.udp = [\"HOST:PORT\"]",
         ),
     };
     if granted.is_empty() {

@@ -79,7 +79,7 @@ impl Exports {
                 None => Ok(None),
                 Some(name) => match make() {
                     Ok(found) => Ok(Some(found)),
-                    Err(e) => Err(format!("its export {name} is not what this node calls: {e:#}")),
+                    Err(e) => Err(format!("its export {name} has the wrong type: {e:#}")),
                 },
             }
         }

@@ -37,7 +37,7 @@ impl Tls {
                 // The guest's error has no place for it. It can list all names that the server claims.
                 let why: String = why.to_string().chars().take(200).collect();
                 if network.grant.may_log(&[&why]) {
-                    tracing::warn!(module = network.grant.name(), %host, why, "a server's certificate is refused");
+                    tracing::warn!(module = network.grant.name(), %host, why, "rejected a server's TLS certificate");
                 }
                 Error::TlsCertificateError
             }
@@ -52,8 +52,7 @@ async fn connector(backend: Arc<dyn Backend>) -> Result<TlsConnector, Error> {
     roots.add_parsable_certificates(authorities.map_err(|_| Error::ConfigurationError)?);
     if roots.is_empty() {
         tracing::warn!(
-            "this system has no certificate authorities, so modules cannot use HTTPS; install them, or name a file of them \
-             in SSL_CERT_FILE, and start the node again"
+            "this system has no CA certificates, so modules cannot use HTTPS; install them or set SSL_CERT_FILE, and restart the node"
         );
     }
     let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))

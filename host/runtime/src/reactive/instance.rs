@@ -51,7 +51,7 @@ async fn watched<F: Future + Unpin>(module: &str, mut call: F) -> F::Output {
         tracing::warn!(
             module,
             seconds,
-            "a handler has not returned; the module's timers, changes and messages wait for it"
+            "a handler has not returned; the module's timers, changes and messages are queued until it does"
         );
     }
 }
@@ -153,7 +153,7 @@ impl Instance {
             if registered && !handler && self.module.grant().may_log(&[]) {
                 tracing::warn!(
                     module = self.module.name(),
-                    "it asks for events and does not export {export}"
+                    "it registers for events but does not export {export}"
                 );
             }
         }
@@ -172,7 +172,7 @@ impl Instance {
             tracing::warn!(
                 module = self.module.name(),
                 error,
-                "{handler} failed; what it wrote since it last waited or sent is taken back"
+                "{handler} failed; its open turn is rolled back"
             );
         }
     }

@@ -187,7 +187,11 @@ impl Reactive {
         if next.as_ref().is_none_or(|next| !next.instance.module().kind().change) {
             if let (Some(old), changes @ 1..) = (&self.current, self.waiting()) {
                 let module = old.instance.module().name();
-                tracing::warn!(module, changes, "the module ends before its handler was told of all changes");
+                tracing::warn!(
+                    module,
+                    changes,
+                    "the module is stopping before its handler has received all changes"
+                );
             }
             (self.feed, self.replay, self.mailbox, self.delivery) = Default::default();
         }
@@ -343,7 +347,7 @@ impl Reactive {
             match fate {
                 _ if !grant.may_log(&[&key]) => {}
                 Fate::Postponed(delay) => {
-                    tracing::warn!(module, %kind, %key, ?delay, "a change is postponed: the node lacks something that its handler needs");
+                    tracing::warn!(module, %kind, %key, ?delay, "a change is postponed because the node is temporarily unable to run its handler");
                 }
                 Fate::Dropped => {
                     tracing::error!(module, %kind, %key, "a change is dropped: the handler failed on it {MAX_ATTEMPTS} times");

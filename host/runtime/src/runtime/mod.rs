@@ -191,7 +191,7 @@ impl Runtime {
             gate.confirm(gate.take_written()).await?;
             Ok(code)
         } else {
-            Err(RunError::Commit("what the command wrote did not become durable".to_owned()))
+            Err(RunError::Commit("the command's writes could not be made durable".to_owned()))
         }
     }
 }

@@ -26,7 +26,7 @@ impl FailureLog<'_> {
         let Some(id) = id.filter(|_| response.status() == StatusCode::INTERNAL_SERVER_ERROR) else {
             return response;
         };
-        let mut text = format!("the module failed; the node's log says why under the id {id}");
+        let mut text = format!("the module failed; the node's log has the reason under the id {id}");
         if show_errors {
             text = format!("{text}\n\n{}", error.to_string().replace(FRAME, "\n    at "));
         }
@@ -40,7 +40,7 @@ impl FailureLog<'_> {
             RunError::Commit(_) | RunError::NoExport { .. } => None,
             RunError::Busy(_) | RunError::Copies(TooFewCopies::Refused { .. }) => {
                 let requests = self.grant.turned_away()?;
-                tracing::warn!(module = self.grant.name(), requests, %error, "requests were turned away with 503");
+                tracing::warn!(module = self.grant.name(), requests, %error, "requests were rejected with 503");
                 None
             }
             _ => self.log_text(&error.to_string()),
@@ -49,7 +49,7 @@ impl FailureLog<'_> {
 
     /// Logs a 500 that the guest itself has returned, and returns the id of the log line.
     pub(super) fn log_status_500(&self, stderr: &str) -> Option<String> {
-        self.log_text(&with_stderr("the guest answered 500".to_owned(), stderr))
+        self.log_text(&with_stderr("the guest responded with 500".to_owned(), stderr))
     }
 
     fn log_text(&self, error: &str) -> Option<String> {
@@ -67,8 +67,10 @@ impl FailureLog<'_> {
 pub(super) fn with_stderr(mut message: String, stderr: &str) -> String {
     let said = excerpt(stderr.trim());
     if !said.is_empty() {
-        message
-            .insert_str(message.find(FRAME).unwrap_or(message.len()), &format!(", after it said {said:?}"));
+        message.insert_str(
+            message.find(FRAME).unwrap_or(message.len()),
+            &format!("; its standard error was {said:?}"),
+        );
     }
     message
 }

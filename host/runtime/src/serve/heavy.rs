@@ -82,7 +82,7 @@ impl Pool {
                 .max_blocking_threads(numax_http::BLOCKING_THREADS + 8 * processors)
                 .enable_all()
                 .build();
-            started.inspect_err(|error| tracing::warn!(%error, "long calls get no threads of their own")).ok()
+            started.inspect_err(|error| tracing::warn!(%error, "cannot start the threads for long calls; they will share the HTTP workers")).ok()
         };
         if self.runtime.get().is_none() && self.starts.due(Instant::now()).is_some() {
             self.runtime.set(start()?).unwrap_or_else(Runtime::shutdown_background);

@@ -116,7 +116,7 @@ impl InstancePool {
             RunError::Trap(trap) => RunError::Trap(with_stderr(trap, &data.errors.take_said())),
             // A 503 invites a retry, which would repeat the committed writes.
             error @ RunError::Busy(_) if data.session.gate().take_written().is_some() => {
-                RunError::Trap(format!("{error}; it had committed before"))
+                RunError::Trap(format!("{error}; the request had already committed writes"))
             }
             error => error,
         })?;
@@ -220,6 +220,6 @@ impl Instance {
 /// The error of a request whose version of the module has been [withdrawn](InstancePool::withdrawn).
 pub(super) fn withdrawn() -> RunError {
     RunError::Unavailable(
-        "a reload has made its module's policy stricter, or its version is too many reloads old".to_owned(),
+        "the request was cancelled because a reload made the module's policy stricter, or because its version is too many reloads old".to_owned(),
     )
 }

@@ -164,13 +164,16 @@ impl Invoker {
         let copies = gate.confirm(written).await?;
         let mut response = response.unwrap_or_else(|code| {
             if failures.grant.may_log(&[&code.to_string()]) {
-                tracing::warn!(module = failures.grant.name(), %code, "the guest answered with an error");
+                tracing::warn!(module = failures.grant.name(), %code, "the guest responded with an error code");
             }
-            plain(StatusCode::BAD_GATEWAY, "the module answered with an error")
+            plain(StatusCode::BAD_GATEWAY, "the module responded with an error code")
         });
         let status = response.status();
         if status.is_informational() {
-            return Ok(plain(StatusCode::BAD_GATEWAY, "the module's answer has a status that is not final"));
+            return Ok(plain(
+                StatusCode::BAD_GATEWAY,
+                "the module responded with an informational (1xx) status",
+            ));
         }
         if status == StatusCode::INTERNAL_SERVER_ERROR {
             let id = failures.log_status_500(&stderr);
@@ -217,7 +220,7 @@ async fn wait_for_empty_body(body: &mut WasiBody, gate: &Gate, limit: Duration) 
         Ok(Some(Err(_))) if gate.failed() => Err(RunError::Commit("the log failed".to_owned())),
         Ok(Some(Err(_))) => Err(match gate.unconfirmed() {
             Some(error) => error.into(),
-            None => RunError::Trap("the guest has not finished its answer".to_owned()),
+            None => RunError::Trap("the guest did not finish its response body".to_owned()),
         }),
         Ok(_) => Ok(()),
         Err(_) => Err(RunError::Late(limit)),

@@ -47,16 +47,16 @@ pub(super) fn for_event_source(answer: Response<WasiBody>) -> Response<WasiBody>
 
 /// The answer of a module that may not give any.
 pub(super) fn forbidden(grant: &ModuleGrant) -> Option<Response<WasiBody>> {
-    let text = "the module may not answer HTTP; the node's log names the policy line";
+    let text = "the module is not allowed to serve HTTP; the node's log names the policy line";
     grant.authorise(Capability::Serve, "", Cost::Free).is_err().then(|| plain(StatusCode::FORBIDDEN, text))
 }
 
 /// The answer to a request whose body did not come as it should.
 pub(super) fn refused(error: &BodyError) -> Response<WasiBody> {
     match error {
-        BodyError::TooLarge(_) => plain(StatusCode::PAYLOAD_TOO_LARGE, "the request's body is too large"),
-        BodyError::Timeout => plain(StatusCode::REQUEST_TIMEOUT, "the request's body came too slowly"),
-        _ => plain(StatusCode::BAD_REQUEST, "the request's body is broken"),
+        BodyError::TooLarge(_) => plain(StatusCode::PAYLOAD_TOO_LARGE, "the request body is too large"),
+        BodyError::Timeout => plain(StatusCode::REQUEST_TIMEOUT, "the request body arrived too slowly"),
+        _ => plain(StatusCode::BAD_REQUEST, "the request body is malformed or incomplete"),
     }
 }
 
@@ -67,7 +67,7 @@ pub(super) fn failed(error: &RunError) -> Response<WasiBody> {
             plain(StatusCode::SERVICE_UNAVAILABLE, "the write is not confirmed, and may or may not be kept")
         }
         RunError::Unavailable(_) => {
-            plain(StatusCode::SERVICE_UNAVAILABLE, "the node cannot do this at present")
+            plain(StatusCode::SERVICE_UNAVAILABLE, "the node is temporarily unavailable")
         }
         RunError::Copies(TooFewCopies::Unconfirmed { .. }) => {
             plain(StatusCode::GATEWAY_TIMEOUT, &error.to_string())
@@ -82,10 +82,8 @@ pub(super) fn failed(error: &RunError) -> Response<WasiBody> {
         RunError::NoExport { .. } => plain(StatusCode::NOT_FOUND, "there is no such file"),
         RunError::Late(_) => plain(StatusCode::GATEWAY_TIMEOUT, "the module took too long"),
         RunError::Busy(_) => {
-            let mut response = plain(
-                StatusCode::SERVICE_UNAVAILABLE,
-                "the node has no room for this module at present; try again",
-            );
+            let mut response =
+                plain(StatusCode::SERVICE_UNAVAILABLE, "the module is at capacity on this node; try again");
             response.headers_mut().insert(header::RETRY_AFTER, header::HeaderValue::from_static("1"));
             response
         }

@@ -92,7 +92,7 @@ async fn read(Head { tag, gate, response, .. }: Head) -> Response<WasiBody> {
     }
     match response {
         Ok(response) => whole(response).await.map(body_of),
-        Err(_) => plain(StatusCode::BAD_GATEWAY, "the module answered with an error"),
+        Err(_) => plain(StatusCode::BAD_GATEWAY, "the module responded with an error code"),
     }
 }
 

@@ -65,7 +65,7 @@ impl HttpServer {
         if limit < wanted && wanted != HttpConfig::default().max_connections {
             let cap =
                 if listener.is_limited_by_memory() { "guests.max_memory" } else { "the limit of open files" };
-            tracing::warn!("HTTP takes {limit} connections, not {wanted}; raise {cap}");
+            tracing::warn!("HTTP is limited to {limit} connections instead of {wanted}; raise {cap}");
         }
 
         let admission = Admission::new(runtime, listener.connections().clone());

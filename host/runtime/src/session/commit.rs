@@ -67,7 +67,9 @@ impl Session {
         };
         // It has written or read what a failed sync has lost.
         if self.gate.failed() {
-            return Err(self.stopped("the log failed before what it had written or seen was safe"));
+            return Err(
+                self.stopped("the log failed before the data that the guest wrote or read was durable")
+            );
         }
         if let Some(why) = self.lost {
             return Err(self.stopped(&why.to_string()));
@@ -195,7 +197,9 @@ impl Session {
     pub(crate) async fn wait_durable(&mut self) -> Result<(), RunError> {
         match self.gate.wait(self.gate.tag()).await {
             true => Ok(()),
-            false => Err(self.stopped("the log failed before what it had written or seen was safe")),
+            false => {
+                Err(self.stopped("the log failed before the data that the guest wrote or read was durable"))
+            }
         }
     }
 

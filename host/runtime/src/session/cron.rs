@@ -24,12 +24,14 @@ impl Cron {
             .build();
         let cron = parser.parse(text).map(Arc::new).map(Self).map_err(|error| {
             format!(
-                "{text:?} is no cron expression of five fields (minute, hour, day, month, weekday): {error}"
+                "{text:?} is not a cron expression of five fields (minute, hour, day, month, weekday): {error}"
             )
         })?;
         match cron.after(UNIX_EPOCH + FIFTY_YEARS_LEFT) {
             Some(_) => Ok(cron),
-            None => Err(format!("the time of {text:?} never comes: see that its month has such a day")),
+            None => {
+                Err(format!("the cron expression {text:?} never matches; check that its month has that day"))
+            }
         }
     }
 
@@ -78,6 +80,6 @@ mod tests {
         {
             assert!(Cron::parse(bad).unwrap_err().contains("five fields"), "{bad}");
         }
-        assert!(Cron::parse("0 0 30 2 *").unwrap_err().contains("never comes"));
+        assert!(Cron::parse("0 0 30 2 *").unwrap_err().contains("never matches"));
     }
 }

@@ -34,15 +34,15 @@ impl Waiter<'_> {
         let why = tokio::select! {
             biased;
             got = wait => return Ok(got),
-            () = waiting.refused() => ": its holder waits for what is held here; take locks and edit documents in the same order everywhere".to_owned(),
-            () = tokio::time::sleep(LOCK_TIMEOUT) => format!(" for {} s: others hold it; try again", LOCK_TIMEOUT.as_secs()),
+            () = waiting.refused() => ": its holder is waiting for this turn, which is a deadlock; take locks and edit documents in the same order everywhere".to_owned(),
+            () = tokio::time::sleep(LOCK_TIMEOUT) => format!(" within {} s: other turns hold it; try again", LOCK_TIMEOUT.as_secs()),
             Some(()) = async {
                 request?.lock_wait_cancelled().await;
                 Some(())
-            } => ": those who wait take the memory that its holder needs; try again".to_owned(),
+            } => ": the waiting requests use the memory that its holder needs; try again".to_owned(),
         };
         let what = if matches!(wants, Exclusive::Lock { .. }) { "lock" } else { "document" };
-        Err(SessionError::Unavailable(format!("the {what} {name:?} was not to be had{why}")))
+        Err(SessionError::Unavailable(format!("cannot acquire the {what} {name:?}{why}")))
     }
 }
 

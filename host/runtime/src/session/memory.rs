@@ -18,12 +18,12 @@ pub(crate) const DEFAULT_MEMORY: u64 = 256 << 20;
 /// twenty times its memory in those. Guests of the four languages have more anyway.
 const LEAST: u64 = 1 << 20;
 
-const NEVER_FITS: &str = "one instance needs more than the module's whole share of the memory, so trying again will not help; raise \
-    share_percent if its policy has one; else restart with more guests.max_memory (--max-memory), or in numax.toml with more \
-    guarantee_percent for it or less for others";
+const NEVER_FITS: &str = "one instance needs more than the module's whole share of the memory, so retrying will not help. Raise \
+    share_percent if its policy sets it. Otherwise raise guests.max_memory (--max-memory) or the module's \
+    guarantee_percent in numax.toml, or lower other modules' guarantees, and restart";
 
-const BEYOND_GUARANTEE: &str = "one instance needs more than the module's guarantee, and other modules had the rest; restart with more \
-    guests.max_memory, or, if they can do with less, with at least this guarantee_percent under its [[module]] in numax.toml";
+const BEYOND_GUARANTEE: &str = "one instance needs more than the module's guarantee, and other modules are using the rest of the memory. Raise \
+    guests.max_memory, or set at least this guarantee_percent under its [[module]] in numax.toml, and restart";
 
 /// Counts an instance's memory, and stops the guest when it asks for more than it may have.
 pub(crate) struct MemoryLimit {

@@ -73,7 +73,7 @@ impl Session {
     fn registering(&mut self) -> Result<&mut Registrations, SessionError> {
         match &mut self.registrations {
             None => Err(SessionError::Invalid(
-                "timers, changes and messages are asked for in lifecycle.init, and only there".to_owned(),
+                "timers, changes and messages can be registered only in lifecycle.init".to_owned(),
             )),
             Some(r) if r.timers.len() + r.topics.len() + r.watch.len() >= MAX_REGISTRATIONS => {
                 Err(SessionError::Invalid(format!("more than {MAX_REGISTRATIONS} registrations")))
@@ -88,7 +88,7 @@ impl Session {
     /// For a period of zero, and outside of `init`.
     pub fn every(&mut self, name: String, period_ms: u32) -> Result<(), SessionError> {
         if period_ms == 0 {
-            return Err(SessionError::Invalid("a period of 0 ms".to_owned()));
+            return Err(SessionError::Invalid("a timer's period must be at least 1 ms".to_owned()));
         }
         fits("name", name.len(), MAX_KEY)?;
         let period = Duration::from_millis(u64::from(period_ms));

@@ -110,7 +110,7 @@ pub(super) fn usage(folders: &[PathBuf]) -> Option<Usage> {
         Ok(more) => Some(all + more),
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::PermissionDenied) => Some(all),
         Err(error) => {
-            tracing::warn!(%error, folder = %folder.display(), "its files cannot be counted");
+            tracing::warn!(%error, folder = %folder.display(), "cannot measure the size of the module's files");
             None
         }
     })

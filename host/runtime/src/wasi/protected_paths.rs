@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 /// Names on the way to a folder that are looked at, those in links included. Each load of any module takes time by their square.
 const MAX_DEPTH: usize = 64;
 
-const APART: &str = "grant a folder beside that, or move that out";
+const APART: &str = "grant a different folder, or move that out of this one";
 
 /// Files and folders that are kept from modules. They need not exist yet.
 #[derive(Clone, Debug, Default)]
@@ -105,12 +105,15 @@ impl ProtectedPaths {
         if let Some(folder) =
             folders.iter().chain(&guarded.own).find(|path| Paths::fingerprint(path).is_none())
         {
-            return refuse(folder, format!("the way to it has about {MAX_DEPTH} names or more"));
+            return refuse(folder, format!("its path has about {MAX_DEPTH} components or more"));
         }
         let readable = Vec::from_iter(folders.iter().flat_map(std::fs::canonicalize));
         for (what, path) in &guarded.secret {
             if let Some(folder) = overlapping(path, &readable) {
-                return refuse(folder, format!("that would show it {what} ({}); {APART}", path.display()));
+                return refuse(
+                    folder,
+                    format!("that would expose {what} ({}) to the module; {APART}", path.display()),
+                );
             }
         }
         let folders = policy.fs().iter().map(|folder| (folder.path(), folder.write));
@@ -134,10 +137,7 @@ impl ProtectedPaths {
         for (writer, other) in first.into_iter().chain(others.map(|other| (&gained, other))) {
             if let Some((folder, path)) = writer.reaches(&other) {
                 let path = path.display();
-                return refuse(
-                    folder,
-                    format!("who writes there reaches {path}, and can put something in its place; {APART}"),
-                );
+                return refuse(folder, format!("a module that writes there could replace {path}; {APART}"));
             }
             if let Some((folder, path)) = other.reaches(&new) {
                 let (module, other) = (module.to_owned(), other.module.clone());

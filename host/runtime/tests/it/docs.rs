@@ -258,23 +258,26 @@ async fn what_is_no_update_is_refused_by_name() {
     told!(&server, ["docs.insert", "t", "text", 0, "base"] => null);
     assert_eq!(node.batches(1).await, [["t~"]]);
     for (update, why) in [
-        ("", "the bytes are no Yjs update (version 1): cut or continued at byte 0"),
-        ("000000", "the bytes are no Yjs update (version 1): cut or continued at byte 2"),
+        ("", "the bytes are not a Yjs update (version 1): unexpected end or trailing data at byte 0"),
+        ("000000", "the bytes are not a Yjs update (version 1): unexpected end or trailing data at byte 2"),
         (
             "01010100070001000100",
             "the parents or neighbours of the update's items form a cycle; no Yjs editor writes that",
         ),
-        ("0101010084090501780000", "the bytes are no Yjs update (version 1): cut or continued at byte 10"),
+        (
+            "0101010084090501780000",
+            "the bytes are not a Yjs update (version 1): unexpected end or trailing data at byte 10",
+        ),
         (
             "01010100840905017800",
-            "the update builds on edits that this text does not have; send one that also holds those",
+            "the update builds on edits that this text does not have; send an update that includes them",
         ),
     ] {
         let answer = tell(&server, json!([["docs.apply-update", "t", {"hex": update}]])).await;
         assert_eq!(answer, json!([{"fails": "invalid", "why": why}]), "{update}");
     }
     let vector = tell(&server, json!([["docs.diff", "t", {"hex": "ff"}]])).await;
-    assert_eq!(vector, json!([{"fails": "invalid", "why": "the bytes are no Yjs state vector"}]));
+    assert_eq!(vector, json!([{"fails": "invalid", "why": "the bytes are not a Yjs state vector"}]));
     assert_eq!(node.batches(0).await, Vec::<Vec<String>>::new());
 }
 

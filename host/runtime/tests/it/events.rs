@@ -110,7 +110,7 @@ async fn messages_that_find_no_room_are_counted() {
 #[tokio::test]
 async fn a_cron_expression_that_never_comes_is_refused() {
     let error = start(&Node::new(), module("events-never", true, Some("0 0 31 4 *"))).await.unwrap_err();
-    assert!(error.to_string().contains("never comes"), "{error}");
+    assert!(error.to_string().contains("never matches"), "{error}");
 }
 
 #[tokio::test]

@@ -81,7 +81,8 @@ async fn folders_are_nested_only_so_deep_by_making_or_by_moving() {
 async fn a_lock_that_ends_by_reading_is_told_of() {
     let (node, (_root, grants)) = (Node::new(), folders());
     let server = outside(&node, "folders-lock", &grants).await;
-    let told = || crate::logs::of("folders-lock").concat().matches("a lock was released inside the handler").count();
+    let told =
+        || crate::logs::of("folders-lock").concat().matches("a lock was released inside the handler").count();
     does(&server, "read /ro/file\nlock").await;
     assert_eq!(told(), 0);
     does(&server, "lock\nread /ro/file\nlock\nread /ro/file").await;
@@ -182,7 +183,7 @@ fn no_folder_is_given_that_the_module_could_replace() {
             Policy::load(&file).unwrap(),
             ModuleOptions::default(),
         );
-        loaded.inspect_err(|error| assert!(error.to_string().contains("in its place"), "{error}")).is_err()
+        loaded.inspect_err(|error| assert!(error.to_string().contains("could replace"), "{error}")).is_err()
     };
     assert_eq!(
         [["rw", "rw/sub"], ["rw", "rw/out/ro"], ["rw", "in"], ["rw", "via"]].map(is_refused),
@@ -206,7 +207,7 @@ fn no_two_modules_are_loaded_of_which_one_could_replace_what_the_other_relies_on
     for (folder, trusted) in [("rw/sub", "secret"), ("ro", "rw/file")] {
         let inner = || load("inner", folder, trusted);
         let first = outer().unwrap();
-        assert!(inner().unwrap_err().to_string().contains("outer can put something in its place"));
+        assert!(inner().unwrap_err().to_string().contains("which outer could replace"));
         drop(first);
         let _first = inner().unwrap();
         assert!(outer().unwrap_err().to_string().contains("outer cannot be given"));

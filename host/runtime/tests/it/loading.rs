@@ -77,7 +77,7 @@ fn what_is_too_large_for_an_instance_is_not_called_broken() {
         let e = refused(component);
         let text = e.to_string();
         assert!(matches!(&e, LoadError::TooLarge { module, .. } if module == "broken"), "{text}");
-        assert!(text.starts_with("broken is too large") && text.contains("build it"), "{text}");
+        assert!(text.starts_with("broken is too large") && text.contains("split it"), "{text}");
     }
 }
 

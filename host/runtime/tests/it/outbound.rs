@@ -51,7 +51,10 @@ async fn a_request_goes_to_a_granted_origin_and_to_no_other() {
         assert_eq!(does(&server, format!("http {url}")).await, DENIED, "{url}");
         logged("outbound-origin", &format!("network.outbound = [\"{url}\"]"));
     }
-    logged("outbound-origin", "credentials, would take network.outbound = [\"http://169.254.169.254:");
+    logged(
+        "outbound-origin",
+        "credentials; allowing it would need network.outbound = [\"http://169.254.169.254:",
+    );
     assert_eq!(asked("secret.test"), 0, "a query carries data out");
     let disguised = does(&server, format!("http http://localhost:{port}@secret.test")).await;
     assert_eq!(disguised, "ErrorCode::HttpRequestUriInvalid");
@@ -134,7 +137,7 @@ async fn a_name_is_not_looked_up_for_each_request_and_a_flood_of_names_waits() {
         }
     })
     .await;
-    logged("outbound-names", "look-ups wait");
+    logged("outbound-names", "DNS lookups are throttled");
 }
 
 #[tokio::test]
@@ -325,7 +328,7 @@ async fn a_server_that_does_not_read_keeps_no_lock() {
     let at = deaf.local_addr().unwrap();
     let server = outside(&node, "outbound-clogged", &format!("network.tcp = ['{at}']")).await;
     does(&server, format!("clog {}", at.port())).await;
-    logged("outbound-clogged", "flush it before locking");
+    logged("outbound-clogged", "flush the socket before taking the lock");
     assert_eq!(does(&server, "lock").await, "ok");
 }
 

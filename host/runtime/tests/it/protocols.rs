@@ -310,10 +310,10 @@ async fn a_certificate_is_renewed_when_both_of_its_files_are() {
         }
     };
     std::fs::write(&files.cert, new.cert.pem()).unwrap();
-    soon("a warning", logged("does not go with")).await;
+    soon("a warning", logged("does not match")).await;
     let client = over(secure(server.addr(), &old.cert, "h2").await.unwrap()).await;
     std::fs::write(&files.key, new.signing_key.serialize_pem()).unwrap();
-    soon("the renewal", logged("a new certificate")).await;
+    soon("the renewal", logged("reloaded the HTTPS certificate")).await;
     secure(server.addr(), &old.cert, "h2").await.unwrap_err();
 
     let (mut stream, mut answer) =

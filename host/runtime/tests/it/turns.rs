@@ -374,7 +374,7 @@ async fn a_body_of_another_length_than_announced_is_told_with_its_module() {
         assert!(client.rest().await.len() < 6, "{path} passed for whole");
         server.idle().await;
         let lines = logs::of(name);
-        assert!(lines.iter().any(|line| line.contains("content-length must be")), "{lines:?}");
+        assert!(lines.iter().any(|line| line.contains("does not match its content-length")), "{lines:?}");
     }
 }
 
@@ -385,7 +385,7 @@ async fn an_exit_in_a_handler_is_called_that() {
     assert_eq!(get(server.addr(), "/exit").await.status(), 500);
     assert_eq!(node.batches(1).await, [["a+1"]]);
     let lines = logs::of("turns-exit");
-    let said = |line: &String| line.contains("called exit(0)") && line.contains("has to return");
+    let said = |line: &String| line.contains("called exit(0)") && line.contains("must return");
     assert!(lines.iter().any(said), "{lines:?}");
 }
 

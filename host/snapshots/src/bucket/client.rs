@@ -127,7 +127,7 @@ impl Client {
             let found = self.asks.get(&key).await?;
             if found.meta.size > at_most { Ok(None) } else { found.bytes().await.map(Some) }
         })?
-        .ok_or_else(|| damaged(self.name_of(name), "it is too large for what it is"))
+        .ok_or_else(|| damaged(self.name_of(name), "the object is larger than expected"))
     }
 
     /// A part of an object.

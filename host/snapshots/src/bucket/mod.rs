@@ -117,7 +117,10 @@ impl Shelf for Bucket {
         let text = self.client.get(&key, manifest::MAX_BYTES)?;
         let manifest = Manifest::parse(&text, &self.client.name_of(&key))?;
         if manifest.id != id {
-            return Err(damaged(self.client.name_of(&key), format!("it is of snapshot {}", manifest.id)));
+            return Err(damaged(
+                self.client.name_of(&key),
+                format!("it belongs to snapshot {}", manifest.id),
+            ));
         }
         Ok(self.snapshot(manifest))
     }

@@ -41,7 +41,7 @@ impl Refusals {
         if self.keys == KeySource::Machine
             && ["/latest/api/token", "/latest/meta-data"].iter().any(|p| all.contains(p))
         {
-            let detail = "none are set, and this machine has no metadata service that gives some".to_string();
+            let detail = "none are set, and no metadata service on this machine provides any".to_string();
             return SnapshotError::Credentials { server, detail };
         }
         if let Some(detail) = unreachable(error) {

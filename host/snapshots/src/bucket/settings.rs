@@ -134,9 +134,8 @@ fn keys(variables: &AwsVariables) -> KeySource {
 /// The authorities of a file that a server's certificate may come from, besides the system's.
 fn authorities(path: &str) -> Result<Vec<Certificate>, SnapshotError> {
     let text = fs::read(path).map_err(|error| setting("AWS_CA_BUNDLE", format!("{path}: {error}")))?;
-    Certificate::from_pem_bundle(&text).map_err(|_| {
-        setting("AWS_CA_BUNDLE", format!("{path} holds something that is no certificate in PEM"))
-    })
+    Certificate::from_pem_bundle(&text)
+        .map_err(|_| setting("AWS_CA_BUNDLE", format!("{path} contains data that is not a PEM certificate")))
 }
 
 fn setting(name: &str, detail: impl ToString) -> SnapshotError {

@@ -34,7 +34,7 @@ impl Source for BucketSource {
         let bytes = self.client.get_range(&format!("{}/{file}", self.id), offset, buffer.len() as u64)?;
         if bytes.len() != buffer.len() {
             let (found, want) = (bytes.len(), buffer.len());
-            let detail = format!("at byte {offset} it has {found} bytes more and should have {want}");
+            let detail = format!("at byte {offset}, {found} bytes remain instead of {want}");
             return Err(damaged(self.name_of(file), detail));
         }
         buffer.copy_from_slice(&bytes);

@@ -56,7 +56,7 @@ pub(crate) fn run(
         }
         Err(_) => {
             if let Err(error) = mark.discard(client) {
-                tracing::warn!(id, "what was sent of a snapshot cannot be removed now: {error}");
+                tracing::warn!(id, "cannot remove the incomplete upload of a snapshot: {error}");
             }
         }
     }

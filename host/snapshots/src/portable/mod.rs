@@ -108,7 +108,7 @@ impl<W: Write> Packer<W> {
         let packed: Vec<std::io::Result<Vec<u8>>> = thread::scope(|scope| {
             let threads: Vec<_> =
                 full.iter().map(|chunk| scope.spawn(|| zstd::bulk::compress(chunk, LEVEL))).collect();
-            let ended = || std::io::Error::other("a thread that compresses ended by a fault of numax");
+            let ended = || std::io::Error::other("a compression thread stopped because of a bug in numax");
             threads.into_iter().map(|thread| thread.join().unwrap_or_else(|_| Err(ended()))).collect()
         });
         packed.into_iter().try_for_each(|packed| self.write(ROWS, &packed?))
@@ -149,7 +149,7 @@ impl<R: Read> Unpacker<R> {
         read_exact(&mut input, &mut head, name)?;
         let (magic, numbers) = head.split_at(MAGIC.len());
         if magic != MAGIC {
-            let detail = "it does not begin as an exported snapshot does".to_string();
+            let detail = "it does not have the header of an exported snapshot".to_string();
             return Err(SnapshotError::Foreign { file: name.to_string(), detail });
         }
         let number = |bytes: Option<&[u8]>| {
@@ -173,7 +173,7 @@ impl<R: Read> Unpacker<R> {
         read_exact(&mut input, &mut hash, name)?;
         let want = blake3::Hasher::new().update(&head).update(&json).finalize();
         if want != hash {
-            return Err(damaged(name, "the header does not have its hash"));
+            return Err(damaged(name, "the header does not match its hash"));
         }
         let manifest = Manifest::parse(&json, name)?;
         manifest.check_schema()?;
@@ -195,13 +195,13 @@ impl<R: Read> Unpacker<R> {
         let [kind, a, b, c, d, ..] = head;
         let len = u32::from_le_bytes([a, b, c, d]) as usize;
         if !matches!(kind, ROWS | END) || len > MAX_CHUNK {
-            return Err(wrong(&self.name, "does not begin as a chunk does"));
+            return Err(wrong(&self.name, "has an invalid chunk header"));
         }
         let mut packed = vec![0; len];
         read_exact(&mut self.input, &mut packed, &self.name)?;
         self.hash = chain(&self.hash, kind, &packed);
         if head.get(5..) != Some(&self.hash.as_bytes()[..]) {
-            return Err(wrong(&self.name, "does not have its hash"));
+            return Err(wrong(&self.name, "does not match its hash"));
         }
         self.index += 1;
         self.read += (head.len() + packed.len()) as u64;
@@ -221,11 +221,11 @@ impl<R: Read> Unpacker<R> {
         let promised =
             self.manifest.rows == self.counts.rows && self.manifest.row_bytes == self.counts.row_bytes;
         if raw != counted || !promised {
-            return Err(damaged(&self.name, "it does not have the rows that it tells of"));
+            return Err(damaged(&self.name, "its rows do not match the number in its manifest"));
         }
         match self.input.read(&mut [0]) {
             Ok(0) => Ok(()),
-            Ok(_) => Err(damaged(&self.name, "there is something behind its end")),
+            Ok(_) => Err(damaged(&self.name, "it has trailing data")),
             Err(error) => Err(failed("reading", Path::new(&self.name))(error)),
         }
     }
@@ -248,7 +248,7 @@ pub(crate) fn unpack(raw: Bytes) -> Result<Vec<Row>, numax_crdt::codec::CodecErr
 
 fn read_exact(input: &mut impl Read, out: &mut [u8], name: &str) -> Result<(), SnapshotError> {
     input.read_exact(out).map_err(|error| match error.kind() {
-        std::io::ErrorKind::UnexpectedEof => damaged(name, "it ends too early"),
+        std::io::ErrorKind::UnexpectedEof => damaged(name, "it is truncated"),
         _ => failed("reading", Path::new(name))(error),
     })
 }

@@ -175,7 +175,7 @@ fn an_object_that_is_short_changed_or_missing_is_named_and_nothing_is_restored()
         let mut changed = bytes.clone();
         changed[bytes.len() / 2] ^= 1;
         fs::write(&path, &changed).unwrap();
-        expect(&entry.name, "do not have the hash");
+        expect(&entry.name, "do not match the hash");
         fs::write(&path, &bytes[..bytes.len() - 1]).unwrap();
         expect(&entry.name, "and should have");
         fs::remove_file(&path).unwrap();

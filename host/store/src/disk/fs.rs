@@ -43,7 +43,7 @@ impl FsDisk {
     fn path(&self, name: &str) -> Result<PathBuf, DiskError> {
         let part_ok = |part: &str| !matches!(part, "" | "." | "..") && !part.contains(['\\', '\0']);
         if !name.is_empty() && !name.split('/').all(part_ok) {
-            let source = io::Error::new(ErrorKind::InvalidInput, "not a name below the directory");
+            let source = io::Error::new(ErrorKind::InvalidInput, "the name is outside the directory");
             return Err(DiskError::Io { what: format!("using the name {name:?}"), source });
         }
         Ok(self.root.join(name))
@@ -195,6 +195,6 @@ impl DiskFile for FsFile {
         if self.room.as_ref().is_some_and(|room| !room.has_spare(bytes)) {
             return Ok(());
         }
-        files::reserve(&self.file, 0, bytes).map_err(failed("reserving room for", &self.path))
+        files::reserve(&self.file, 0, bytes).map_err(failed("allocating space for", &self.path))
     }
 }

@@ -127,7 +127,9 @@ pub trait DiskFile: Send + Sync {
 #[derive(Debug, thiserror::Error)]
 pub enum DiskError {
     /// The disk is full.
-    #[error("no space left on the disk while {what}; free some space: a node that runs goes on by itself")]
+    #[error(
+        "no space left on the disk while {what}; free some space, and a running node will accept writes again"
+    )]
     NoSpace {
         /// What was being done, with the path.
         what: String,
@@ -139,7 +141,7 @@ pub enum DiskError {
         name: String,
     },
     /// There is such a file already.
-    #[error("{name}: the file exists already")]
+    #[error("{name}: the file already exists")]
     Exists {
         /// The name.
         name: String,

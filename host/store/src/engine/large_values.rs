@@ -64,9 +64,9 @@ fn garbage_height(height: u32) -> (Vec<u8>, Option<Bytes>) {
 }
 
 fn take_number(bytes: &mut Bytes) -> Result<u32, KvError> {
-    bytes
-        .try_get_u32()
-        .map_err(|_| KvError::Corrupt { detail: "a note of removed pieces is cut off".to_owned() })
+    bytes.try_get_u32().map_err(|_| KvError::Corrupt {
+        detail: "the record of a large value's removed pieces is truncated".to_owned(),
+    })
 }
 
 impl<R: Read> LargeValues<R> {

@@ -96,7 +96,7 @@ fn failed(path: &Path, error: impl Into<redb::Error>) -> KvError {
             KvError::Locked { path: path.display().to_string() }
         }
         redb::Error::Io(source) => io_failed(path, source),
-        redb::Error::PreviousIo => KvError::ReadOnly { reason: "an I/O error before".to_owned() },
+        redb::Error::PreviousIo => KvError::ReadOnly { reason: "an earlier I/O error".to_owned() },
         other => KvError::Corrupt { detail: format!("{}: {other}", path.display()) },
     }
 }

@@ -78,7 +78,7 @@ fn guard<T>(dir: &Path, act: impl FnOnce() -> Result<T, KvError>) -> Result<T, K
 
 fn panic_text(panic: &(dyn Any + Send)) -> &str {
     let text = panic.downcast_ref::<String>().map(String::as_str);
-    text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("panic without a text")
+    text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("panic without a message")
 }
 
 /// A row's key in the engine.

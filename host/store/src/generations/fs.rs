@@ -294,7 +294,8 @@ impl FsGenerations {
             return Ok(named);
         }
         if names.iter().all(|name| number(name).is_some()) {
-            let detail = format!("{} is missing, which says which rows count", dir.join(CURRENT).display());
+            let detail =
+                format!("{} is missing; that file names the current rows", dir.join(CURRENT).display());
             return Err(KvError::Corrupt { detail });
         }
         Err(KvError::Foreign { path: dir.display().to_string() })

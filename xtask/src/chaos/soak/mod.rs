@@ -86,8 +86,10 @@ fn soak(options: &Options, numax: &Path, home: &Path) -> Result<()> {
         ensure!(is_within_budget, "the log of {} is over its budget after the load ended", node.name);
         ensure!(!node.log().contains("panicked at host/"), "{} panicked; see its log.txt", node.name);
     }
-    let transfers: usize =
-        victims.iter().map(|victim| victim.node.log().matches("state was transferred").count()).sum();
+    let transfers: usize = victims
+        .iter()
+        .map(|victim| victim.node.log().matches("the state transfer is complete").count())
+        .sum();
     println!("state transfers: {transfers}");
     nodes::wait_for_replication(&victims)?;
     super::same_rows(numax, &mut victims)?;

@@ -63,8 +63,10 @@ pub(super) async fn serve(listener: TcpListener, state: watch::Receiver<State>, 
                 if any_host || request.headers().get(header::HOST).is_none_or(is_own_name) {
                     return Ok::<_, Infallible>(answer(request, state).await);
                 }
-                let mut refusal =
-                    whole("text/plain", "ask for localhost; with --http, numax dev answers to any name\n");
+                let mut refusal = whole(
+                    "text/plain",
+                    "numax dev serves only localhost; pass --http to serve other host names\n",
+                );
                 *refusal.status_mut() = StatusCode::FORBIDDEN;
                 Ok(refusal)
             }
@@ -98,8 +100,11 @@ async fn answer(mut request: Request<Incoming>, state: watch::Receiver<State>) -
         return forward(request, state).await;
     }
     if node.is_none() {
-        let text =
-            if version == 0 { "The module does not run yet." } else { "No module answers requests here." };
+        let text = if version == 0 {
+            "The module is not running yet."
+        } else {
+            "No module handles HTTP requests here."
+        };
         return whole(HTML, own_page(text, version));
     }
     // The page that a browser has kept names an older version.
@@ -187,8 +192,8 @@ async fn forward(mut request: Request<Incoming>, mut state: watch::Receiver<Stat
             return answer.map(BodyExt::boxed_unsync);
         }
         // The error of the request's own body.
-        Some(Err(error)) if error.is_user() => (StatusCode::BAD_REQUEST, "the request's body broke off\n"),
-        _ => (StatusCode::BAD_GATEWAY, "the module does not answer; the terminal says why\n"),
+        Some(Err(error)) if error.is_user() => (StatusCode::BAD_REQUEST, "the request body is incomplete\n"),
+        _ => (StatusCode::BAD_GATEWAY, "the module did not respond; see the terminal for the reason\n"),
     };
     let mut answer = whole("text/plain", text);
     *answer.status_mut() = status;

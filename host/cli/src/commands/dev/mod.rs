@@ -223,12 +223,12 @@ impl<'a> Session<'a> {
             }
             Build::Settings => match load(&self.inputs) {
                 Ok(_) => {
-                    self.screen.say("numax.toml changed: most of its settings count from the next start")
+                    self.screen.say("numax.toml changed: restart numax dev to apply most of its settings")
                 }
                 Err(error) => {
                     let why = settings::failure(error).text(self.screen.colour());
                     self.screen.say(&format!(
-                        "{} numax.toml changed: the last settings stay\n{why}",
+                        "{} numax.toml is not valid; keeping the previous settings\n{why}",
                         self.screen.paint(31, "✗")
                     ));
                 }
@@ -242,7 +242,7 @@ impl<'a> Session<'a> {
                 let screen = self.screen;
                 let gives_way = async {
                     tokio::time::sleep(PATIENCE).await;
-                    screen.say("waiting for the module's `init` to return; the next save takes its place");
+                    screen.say("waiting for the module's `init` to return; saving again cancels it");
                     outdated.await
                 };
                 tokio::select! {
@@ -269,7 +269,7 @@ impl<'a> Session<'a> {
         let new = fingerprint(output);
         if self.fingerprint == Some(new) {
             self.screen.say(&format!(
-                "{} {}the module that runs is up to date",
+                "{} {}the running module is up to date",
                 self.screen.paint(32, "✓"),
                 self.changed()
             ));
@@ -291,7 +291,7 @@ impl<'a> Session<'a> {
                 Err(error) => {
                     let goes_on = !matches!(error, ModuleError::Revoked { .. });
                     return self.fail(
-                        "does not run",
+                        "is not running",
                         &Failure::module(error).text(self.screen.colour()),
                         goes_on,
                     );
@@ -329,7 +329,8 @@ impl<'a> Session<'a> {
 
     /// There is no new version, for this reason.
     fn fail(&self, what: &str, why: &str, goes_on: bool) {
-        let goes_on = if goes_on && self.runs.is_some() { ", and the last version goes on" } else { "" };
+        let goes_on =
+            if goes_on && self.runs.is_some() { "; the previous version keeps running" } else { "" };
         let head = format!("{}{what}{goes_on}", self.changed());
         self.screen.say(&format!("{} {head}\n{why}", self.screen.paint(31, "✗")));
         self.tell(&format!("{head}\n\n{}", plain(why)));
@@ -366,7 +367,7 @@ impl<'a> Session<'a> {
                 number + 1
             ));
         }
-        let now = if joined { "is with the others again" } else { "is cut off" };
+        let now = if joined { "is reconnected" } else { "is cut off" };
         self.screen.say(&format!("node {} {now}", number + 1));
         Ok(())
     }

@@ -129,7 +129,7 @@ impl Site {
             let (ended, _) = tokio::join!(modules.run(&command, Some([out, err])), shown);
             match ended {
                 Some(Ok(0)) | None => {}
-                Some(Ok(code)) => tracing::error!("ended with exit code {code}"),
+                Some(Ok(code)) => tracing::error!("exited with code {code}"),
                 Some(Err(error)) => tracing::error!("{error}"),
             }
         });

@@ -27,7 +27,7 @@ impl Offer {
         match grant::add(&text, self.0.iter().chain([&wanted]).map(String::as_str)) {
             Ok(new) if new == text => {}
             Ok(new) => {
-                screen.say(&format!("{denied} {line}\n  p allows it, by this in {name}:"));
+                screen.say(&format!("{denied} {line}\n  Press p to add this to {name}:"));
                 for added in new.lines().filter(|line| text.lines().all(|there| there != *line)) {
                     screen.say(&format!("  {}", screen.paint(32, added)));
                 }

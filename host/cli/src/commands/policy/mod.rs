@@ -112,7 +112,7 @@ fn init(module: &Path, grant_all: bool, force: bool, stdout: bool) -> Result<(),
     let path = path_for(module);
     if path.exists() && !force {
         return Err(Failure::failed(format!(
-            "{} is there already; look at what would be written with --stdout, replace it with --force",
+            "{} already exists; preview the new policy with --stdout, or replace the file with --force",
             path.display()
         )));
     }
@@ -120,7 +120,7 @@ fn init(module: &Path, grant_all: bool, force: bool, stdout: bool) -> Result<(),
         .map_err(|error| Failure::failed(format!("cannot write {}: {error}", path.display())))?;
     if grant_all {
         eprintln!(
-            "warning: this policy grants everything it could ask for; cut it down before others run it"
+            "warning: this policy grants everything that the module could request; restrict it before others run the module"
         );
     }
     print(&path.display().to_string());
@@ -136,7 +136,7 @@ fn validate(files: &[PathBuf], as_json: bool) -> Result<(), Failure> {
                 let grants = policy.grants();
                 if policy.wasi() == numax_policy::WasiVersion::P3 {
                     eprintln!(
-                        "warning: {}: this numax runs no module with wasi = \"0.3\"; remove the line",
+                        "warning: {}: this numax cannot run a module with wasi = \"0.3\"; remove the line",
                         file.display()
                     );
                 }

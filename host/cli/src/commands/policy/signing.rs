@@ -65,7 +65,7 @@ impl SubjectArgs {
             (Some(one), Some(other)) => {
                 let (file, one, other) = (self.module.display(), one.name(), other.name());
                 return Err(Failure::usage(format!(
-                    "{file} runs as {one} and as {other}; choose with --name"
+                    "{file} is configured as both {one} and {other}; choose one with --name"
                 )));
             }
             (entry, _) => entry.cloned().unwrap_or_else(|| ModuleConfig::file(&self.module)),
@@ -104,7 +104,7 @@ pub(super) fn sign(args: &SignArgs) -> Result<(), Failure> {
             Some(file) => NodeKey::from_file(file),
             None => {
                 if !node.datastore.value.exists() {
-                    eprintln!("{} is no datastore yet: it gets a new key", node.datastore.value.display());
+                    eprintln!("{} is not a datastore yet; creating a new key for it", node.datastore.value.display());
                 }
                 NodeKey::load_or_create(&node.datastore.value)
             }
@@ -123,7 +123,8 @@ pub(super) fn sign(args: &SignArgs) -> Result<(), Failure> {
         let signed = subject.sign(&key, serial).map_err(Failure::failed)?;
         if let Some(accepted) = Verifier::new(node).superseded_by(&signed) {
             return Err(Failure::failed(format!(
-                "nothing was signed: the node of {} has accepted serial {accepted} for {}, and would refuse {serial}; give a greater --serial",
+                "nothing was signed: the node of {} has accepted serial {accepted} for {}, and would refuse \
+                 {serial}; pass a higher --serial",
                 node.datastore.value.display(),
                 subject.name
             )));

@@ -44,7 +44,7 @@ pub(crate) async fn run(
 fn refuse_listeners(config: &NodeConfig) -> Result<(), Failure> {
     let refuse = |source: &dyn std::fmt::Display| {
         Err(Failure::usage(format!(
-            "--deterministic: such a node has no listener and no peer; take out {source}"
+            "--deterministic: a deterministic node cannot have listeners or peers; remove {source}"
         )))
     };
     if config.listen.value.is_some() {
@@ -87,7 +87,7 @@ async fn modules(
         let kind = module.kind();
         if kind.reactive() {
             return Err(Failure::usage(format!(
-                "{}: --deterministic runs commands, and modules that serve HTTP; not those that react to events",
+                "{}: --deterministic runs commands and HTTP modules, but not modules with event handlers",
                 module.name()
             )));
         }

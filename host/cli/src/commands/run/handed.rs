@@ -36,7 +36,10 @@ pub(super) fn over(
     let Some(node) = node else { return Ok(false) };
     for key in KEYS.iter().filter(|key| inputs.flags.contains_key(key.flag) && !OWN_FLAGS.contains(&key.flag))
     {
-        tracing::warn!("{} is ignored: the command runs on a node that has its own settings", key.flag);
+        tracing::warn!(
+            "{} is ignored: the command runs on a running node, which uses its own settings",
+            key.flag
+        );
     }
     let uploads = args.node.as_deref().and_then(as_url).is_some();
     let ended = node.block_on(async |client| {

@@ -45,31 +45,32 @@ pub(super) fn read(path: &Path) -> Result<Vec<Input>, Failure> {
 fn input(line: &str) -> Result<Input, String> {
     const KNOWN: [&str; 5] = ["at_ms", "method", "path", "headers", "body"];
     let object: Map<String, Value> =
-        serde_json::from_str(line).map_err(|error| format!("it is no JSON object: {error}"))?;
+        serde_json::from_str(line).map_err(|error| format!("the line is not a JSON object: {error}"))?;
     if let Some(name) = object.keys().find(|name| !KNOWN.contains(&name.as_str())) {
-        return Err(format!("`{name}` means nothing here; write {}", KNOWN.join(", ")));
+        return Err(format!("unknown field `{name}`; use {}", KNOWN.join(", ")));
     }
     let text = |name: &str| match object.get(name) {
         None => Ok(None),
-        Some(value) => value.as_str().map(Some).ok_or_else(|| format!("`{name}` is no text")),
+        Some(value) => value.as_str().map(Some).ok_or_else(|| format!("`{name}` must be a string")),
     };
     let at_ms = match object.get("at_ms") {
         None => 0,
-        Some(at) => at.as_u64().ok_or("`at_ms` is no number")?,
+        Some(at) => at.as_u64().ok_or("`at_ms` must be a number")?,
     };
     let path = text("path")?
         .filter(|path| path.starts_with('/'))
         .ok_or("`path` is missing, or does not begin with /")?;
     let body = unescape(text("body")?.unwrap_or_default()).map_err(|error| error.to_string())?;
     let method = text("method")?.unwrap_or("GET");
-    let method = Method::from_bytes(method.as_bytes()).map_err(|_| format!("`{method}` is no method"))?;
+    let method =
+        Method::from_bytes(method.as_bytes()).map_err(|_| format!("`{method}` is not an HTTP method"))?;
     let request = Request::builder().method(method).uri(path).body(Bytes::from(body));
-    let mut request = request.map_err(|error| format!("`{path}` is no path: {error}"))?;
+    let mut request = request.map_err(|error| format!("`{path}` is not a valid path: {error}"))?;
     for (name, value) in object.get("headers").and_then(Value::as_object).into_iter().flatten() {
         let value = value.as_str().and_then(|value| HeaderValue::from_str(value).ok());
         let name_of = HeaderName::from_bytes(name.as_bytes());
         let (Ok(name), Some(value)) = (name_of, value) else {
-            return Err(format!("the header `{name}` is none"));
+            return Err(format!("the header `{name}` has an invalid name or value"));
         };
         request.headers_mut().append(name, value);
     }
@@ -119,12 +120,12 @@ mod tests {
     #[test]
     fn lines_that_are_no_requests_say_why() {
         let table = [
-            ("[]", "no JSON object"),
+            ("[]", "not a JSON object"),
             ("{}", "`path`"),
             (r#"{"path": "x"}"#, "`path`"),
             (r#"{"path": "/", "at": 1}"#, "`at` means nothing"),
-            (r#"{"path": "/", "at_ms": "1"}"#, "`at_ms` is no number"),
-            (r#"{"path": "/", "method": "G ET"}"#, "no method"),
+            (r#"{"path": "/", "at_ms": "1"}"#, "`at_ms` must be a number"),
+            (r#"{"path": "/", "method": "G ET"}"#, "not an HTTP method"),
             (r#"{"path": "/", "headers": {"x y": "z"}}"#, "the header `x y`"),
             (r#"{"path": "/", "body": "\\q"}"#, "backslash"),
         ];

@@ -108,10 +108,10 @@ pub(crate) fn warn_of_unknown(inputs: &Inputs, modules: &[ModuleConfig]) {
     for (name, meant) in unknown_variables(inputs) {
         match meant {
             Some(meant) => {
-                tracing::warn!("{name} is no setting of numax and is ignored; did you mean {meant}?")
+                tracing::warn!("{name} is not a numax setting and is ignored; did you mean {meant}?")
             }
             None if for_guests(&name) => {}
-            None => tracing::warn!("{name} is no setting of numax and is ignored"),
+            None => tracing::warn!("{name} is not a numax setting and is ignored"),
         }
     }
 }

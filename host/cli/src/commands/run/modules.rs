@@ -25,7 +25,7 @@ pub(crate) fn wanted(
     };
     if args.policy.is_some() && list.len() != 1 {
         return Err(Failure::usage(format!(
-            "--policy is for one module, here are {}; put NAME.policy.toml beside each instead",
+            "--policy applies to one module, but {} were given; put NAME.policy.toml beside each module instead",
             list.len()
         )));
     }
@@ -67,7 +67,7 @@ pub(crate) fn distinct(list: &[ModuleConfig]) -> Result<(), Failure> {
         names.windows(2).find(|pair| pair.first() == pair.last()).and_then(|pair| pair.first())
     {
         return Err(Failure::usage(format!(
-            "two modules are called {twice}; give them names of their own under [[module]] in numax.toml"
+            "two modules are called {twice}; give each a different name under [[module]] in numax.toml"
         )));
     }
     Ok(())

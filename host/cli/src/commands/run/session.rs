@@ -91,11 +91,11 @@ pub(super) async fn run(config: &NodeConfig, plan: Plan, wanted_values: PrintArg
     let ended = tokio::time::timeout(config.shutdown_timeout.value, node.shutdown()).await;
     if ended.is_err() {
         tracing::error!(
-            "the node did not end within {:?}; nothing acknowledged is lost",
+            "the node did not stop within {:?}; no acknowledged write is lost",
             config.shutdown_timeout.value
         );
         return result.and(Err(Failure::failed(
-            "shutdown took too long; raise --shutdown-timeout if that is normal here",
+            "shutdown timed out; if modules need more time, raise --shutdown-timeout",
         )));
     }
     result
@@ -106,7 +106,9 @@ pub(crate) async fn door(node: Node, modules: Modules) {
     node.opened().await;
     match Door::open(node.datastore(), Arc::new(modules)) {
         Ok(_door) => std::future::pending().await,
-        Err(error) => tracing::warn!("this node cannot be asked how it is: no control socket: {error}"),
+        Err(error) => {
+            tracing::warn!("cannot open the control socket; `numax status` is unavailable: {error}")
+        }
     }
 }
 
@@ -129,7 +131,7 @@ fn snapshots_on_demand(node: Node, format: LogFormat) -> Result<(), Failure> {
             asked.recv().await;
             match node.snapshot().await {
                 Ok(made) => announce(format, &format!("snapshot {}", made.id)),
-                Err(error) => tracing::error!("no snapshot was made: {error}"),
+                Err(error) => tracing::error!("cannot create the snapshot: {error}"),
             }
         }
     });
@@ -229,7 +231,7 @@ async fn until_done(
         announce(settings.log_format.value, &format!("listening on {}", settings.http_url(address)));
         // The node is asked and told through its datastore, also if its modules want none.
         if let Err(error) = node.open().await {
-            tracing::warn!("this node cannot be asked how it is: {error}");
+            tracing::warn!("cannot serve the control socket; `numax status` is unavailable: {error}");
         }
     });
     let mut not_started = Ok(());
@@ -288,5 +290,5 @@ pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Failure> {
     let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|error| Failure::failed(format!("work in the background did not end: {error}")))
+    done.map_err(|error| Failure::failed(format!("a background task failed: {error}")))
 }

@@ -28,13 +28,16 @@ impl Signals {
                 _ = signals.recv() => 1,
                 _ = hangup.recv() => 2,
             };
-            let how = if until_abort == 1 { "; once more to end at once" } else { "" };
+            let how = if until_abort == 1 { "; send the signal again to exit immediately" } else { "" };
             announce(format, &format!("shutting down{how}"));
             let _ = ask.send(true);
             for _ in 0..until_abort {
                 signals.recv().await;
             }
-            announce(format, "ended at once; nothing acknowledged is lost, open requests are");
+            announce(
+                format,
+                "exited immediately; open requests were aborted, and no acknowledged write is lost",
+            );
             std::process::exit(i32::from(FAILED));
         });
         Ok(Self { asked })

@@ -41,7 +41,7 @@ fn settings(place: &Place) -> Result<NodeConfig, Failure> {
 fn engine(word: Option<&str>) -> Result<Option<Engine>, Failure> {
     let unknown = |word: &str| {
         let words: Vec<&str> = Engine::ALL.iter().map(|engine| engine.name()).collect();
-        Failure::usage(format!("--storage: `{word}` is not known; write one of: {}", words.join(", ")))
+        Failure::usage(format!("--storage: unknown engine `{word}`; use one of: {}", words.join(", ")))
     };
     word.map(|word| Engine::from_name(word).ok_or_else(|| unknown(word))).transpose()
 }
@@ -56,7 +56,7 @@ fn find(config: &NodeConfig, id: &str) -> Result<Snapshot, Failure> {
         let location: Location = id.parse().map_err(Failure::usage)?;
         let Some((location, id)) = location.split() else {
             return Err(Failure::usage(format!(
-                "{id} names no snapshot: write its id, or latest, behind it"
+                "{id} does not name a snapshot; append a snapshot id or `latest`"
             )));
         };
         return config.snapshots_at(&location).and_then(|there| there.find(&id)).map_err(failed);
@@ -235,9 +235,9 @@ fn restore(id: &str, place: &Place, storage: Option<&str>, other_cluster: bool) 
         return Ok(());
     }
     print(&manifest.id);
-    eprintln!("{} is the state of this snapshot now", datastore.display());
+    eprintln!("{} was restored from this snapshot", datastore.display());
     if done.other_node {
-        eprintln!("the snapshot is of another node: node-local keys were left out, and this node is {node}");
+        eprintln!("the snapshot is from another node, so node-local keys were skipped; this node is {node}");
     }
     Ok(())
 }

@@ -34,7 +34,7 @@ pub(crate) fn run(args: &LogArgs) -> Result<(), Failure> {
             }
             for damage in &done.log.damaged {
                 eprintln!(
-                    "note: {} is damaged at byte {}; what stands there is left out",
+                    "note: {} is damaged at byte {}; the damaged part is skipped",
                     damage.file, damage.offset
                 );
             }
@@ -82,7 +82,7 @@ fn filter(args: &ExportArgs) -> Result<Filter, Failure> {
     let origin = args.origin.as_deref().map(|text| {
         OriginPattern::parse(text).ok_or_else(|| {
             Failure::usage(format!(
-                "--origin {text}: write NODE or NODE/START; of the node a beginning is enough"
+                "--origin {text}: expected NODE or NODE/START, where NODE is a node id or a prefix of one"
             ))
         })
     });
@@ -102,7 +102,7 @@ fn filter(args: &ExportArgs) -> Result<Filter, Failure> {
 
 /// `N` or `N..M`, both ends included.
 fn numbers(text: &str) -> Result<RangeInclusive<u64>, Failure> {
-    let wrong = || Failure::usage(format!("--seq {text}: write a number, or two with .. between them"));
+    let wrong = || Failure::usage(format!("--seq {text}: expected a number or a range such as 120..130"));
     let (first, last) = text.split_once("..").unwrap_or((text, text));
     let (first, last) = (first.parse().map_err(|_| wrong())?, last.parse().map_err(|_| wrong())?);
     if first <= last { Ok(first..=last) } else { Err(wrong()) }

@@ -19,7 +19,7 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<(), Failure> {
     let engine = Engine::from_name(&args.storage).ok_or_else(|| {
         let known: Vec<&str> = Engine::ALL.into_iter().map(Engine::name).collect();
         Failure::usage(format!(
-            "--storage: `{}` is no engine; write one of: {}",
+            "--storage: `{}` is not an engine; use one of: {}",
             args.storage,
             known.join(", ")
         ))
@@ -28,7 +28,7 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<(), Failure> {
         return Err(Failure::failed(format!("{} does not exist", args.log.display())));
     }
     if !is_free(new) {
-        let text = format!("{} is there already; name a folder that is not there or is empty", new.display());
+        let text = format!("{} already exists; name a new or empty folder", new.display());
         return Err(Failure::failed(text));
     }
     let existed = new.exists();

@@ -172,7 +172,8 @@ fn a_stopped_module_keeps_its_folders_until_it_is_removed() {
     let (node, folder) = (site.serve("d", ""), site.path().join("f"));
     upload_with_folder(&node, "reader", &folder.join("sub"), false).expect(201, "");
     node.call("POST modules/reader/stop", "").expect(200, "");
-    upload_with_folder(&node, "writer", &folder, true).problem(422, "who writes there reaches");
+    upload_with_folder(&node, "writer", &folder, true)
+        .problem(422, "a module that writes there could replace");
     site.numax("undeploy reader --data d").expect(0, &[]);
     upload_with_folder(&node, "writer", &folder, true).expect(201, "");
 }

@@ -30,7 +30,7 @@ fn datastores_open_whole_after_an_unclean_stop_and_take_writes() {
                 command(at, &format!("run guest.wasm --data {engine} --storage {engine}")).expect(0, &[]);
             assert_eq!(opened.out, expected(release), "{release} {engine}");
             assert!(!opened.err.contains("rebuilt"), "the engine's files were not readable: {}", opened.err);
-            assert!(ok(at, &format!("repair --data {engine}")).contains("nothing had to be repaired"));
+            assert!(ok(at, &format!("repair --data {engine}")).contains("nothing needed repair"));
             ok(at, &format!("run guest.wasm --data {engine} --env MODE=write"));
             assert!(content(at, engine).starts_with("counter 3\npn-counter -9\n"));
         }

@@ -55,7 +55,7 @@ fn killed_datastores_with_trimmed_logs_keep_every_value_and_take_writes() {
             command(at, &format!("migrate --data {engine}")).expect(0, &["verifying", "before-migration"]);
         assert!(done.out.contains(&format!("from schema 0 to 1 ({engine})")), "{}", done.out);
         assert!(ok(at, &format!("migrate --data {engine}")).starts_with("nothing to do"));
-        assert!(ok(at, &format!("repair --data {engine}")).contains("nothing had to be repaired"));
+        assert!(ok(at, &format!("repair --data {engine}")).contains("nothing needed repair"));
         assert_reads(at, engine, &transcript(at, engine));
         let large = format!("set.contains large {} => true\n", "x".repeat(70_001));
         assert_reads(at, engine, &large);

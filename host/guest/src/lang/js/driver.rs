@@ -50,7 +50,7 @@ pub(super) fn build(
     let Answer { built, said } = match late.join().ok().flatten() {
         Some(limit) => Answer {
             built: false,
-            said: format!("the module's top level did not end in {} s\n", limit.as_secs()),
+            said: format!("the module's top level did not finish within {} s\n", limit.as_secs()),
         },
         None => {
             let answer = answer.map_err(BuildError::io("run", &tools.driver))?;
@@ -64,7 +64,7 @@ pub(super) fn build(
         dir: project.dir.clone(),
         status: "bundling, and the top level".into(),
         tail: said,
-        hint: "Repair what is named above and build again.".into(),
+        hint: "Fix the errors above and build again.".into(),
     })
 }
 
@@ -96,7 +96,7 @@ impl Driver {
         let mut line = String::new();
         self.output.read_line(&mut line)?;
         match line.trim() {
-            "" => Err(io::Error::other("Node ended without an answer; build again")),
+            "" => Err(io::Error::other("Node exited without a result; build again")),
             _ => Ok(serde_json::from_str(&line)?),
         }
     }

@@ -72,12 +72,12 @@ pub fn find(dir: &Path) -> Result<PathBuf, BuildError> {
         return if entry.is_file() {
             Ok(entry)
         } else {
-            Err(wrong(format!("`main` names {main}, which is no file")))
+            Err(wrong(format!("`main` names {main}, which is not a file")))
         };
     }
     USUAL.iter().map(|n| dir.join(n)).find(|f| f.is_file()).ok_or_else(|| {
         wrong(format!(
-            "it names no `main`, and there is none of {}. Write for example \"main\": \"app.js\"",
+            "it has no `main`, and none of {} exists. For example, add \"main\": \"app.js\"",
             USUAL.join(", ")
         ))
     })
@@ -111,7 +111,7 @@ mod tests {
     #[test]
     fn a_project_that_cannot_begin_says_why() {
         for (manifest, says) in
-            [(r#"{"main":"gone.js"}"#, "gone.js, which is no file"), ("{}", "names no `main`"), ("{", "EOF")]
+            [(r#"{"main":"gone.js"}"#, "gone.js, which is not a file"), ("{}", "has no `main`"), ("{", "EOF")]
         {
             let dir = project(manifest, &["x.js"]);
             let text = find(dir.path()).unwrap_err().to_string();

@@ -73,7 +73,7 @@ impl Engine {
         componentize.arg("--wit-path").arg(&world);
         componentize.args(["--quiet", "--world", "guest", "--import-interface-name", HTTP_TYPES]);
         componentize.args(["componentize", "_numax_engine", "--python-path"]).arg(&source);
-        let hint = "Nothing of the project is involved. If the disk has room, please report it.";
+        let hint = "This step does not depend on your project. If the disk is not full, please report a bug.";
         let file = dir.join(ENGINE);
         ctx.run(componentize.arg("--output").arg(&file), hint)?;
         let libraries = fs::read(&file).map_err(BuildError::io("read", &file))?;

@@ -73,7 +73,7 @@ impl Manifest {
             Some(name) => {
                 let entry = dir.join(&name);
                 if !entry.is_file() {
-                    return Err(wrong(format!("[tool.numax] entry names {name}, which is no file")));
+                    return Err(wrong(format!("[tool.numax] entry names {name}, which is not a file")));
                 }
                 entry
             }
@@ -131,7 +131,7 @@ mod tests {
     fn a_project_that_cannot_begin_says_why() {
         for (text, says) in [
             ("", "there is no app.py or main.py"),
-            ("[tool.numax]\nentry = 'gone.py'", "gone.py, which is no file"),
+            ("[tool.numax]\nentry = 'gone.py'", "gone.py, which is not a file"),
             ("[tool.numax", "TOML parse error"),
         ] {
             let error = read(&[("pyproject.toml", text)]).unwrap_err();

@@ -141,7 +141,7 @@ pub(super) fn closed_by(error: &ConnectionError) -> Closed {
             None if close.error_code == quinn::TransportErrorCode::APPLICATION_ERROR => {
                 Closed::peer(CloseCode::SHUTDOWN.0, WITHDRAWN.as_bytes())
             }
-            None => Closed::Broken(format!("the peer's QUIC gave up: {}", close.error_code)),
+            None => Closed::Broken(format!("the peer aborted the QUIC connection: {}", close.error_code)),
         },
         ConnectionError::TimedOut => Closed::TimedOut,
         ConnectionError::Reset => Closed::Broken("the peer has restarted".into()),
@@ -158,12 +158,12 @@ pub(super) fn refusal_from(error: &ConnectionError, slot: &OnceLock<Refusal>) ->
         ConnectionError::ConnectionClosed(close) => match alert(close.error_code) {
             Some(alert) => Refusal::from_alert(alert),
             None if close.error_code == quinn::TransportErrorCode::CONNECTION_REFUSED => Refusal::ByPeer(
-                "it is ending, or has too many unfinished handshakes; it is tried again".into(),
+                "it is shutting down, or has too many handshakes in progress; retrying".into(),
             ),
             None if close.error_code == quinn::TransportErrorCode::APPLICATION_ERROR => {
                 Refusal::Handshake(WITHDRAWN.into())
             }
-            None => Refusal::Handshake(format!("the peer's QUIC gave up: {}", close.error_code)),
+            None => Refusal::Handshake(format!("the peer aborted the QUIC connection: {}", close.error_code)),
         },
         ConnectionError::TransportError(e) if alert(e.code) == Some(116) => Refusal::NoCertificate,
         ConnectionError::TransportError(e) if alert(e.code) == Some(120) => {

@@ -182,7 +182,7 @@ fn closed_by(error: &io::Error) -> Closed {
             Closed::Peer { code: CloseCode::REFUSED, reason: alert_text((*alert).into()) }
         }
         _ if error.kind() == io::ErrorKind::UnexpectedEof => {
-            Closed::Broken("the peer left without a word".into())
+            Closed::Broken("the peer closed the connection unexpectedly".into())
         }
         _ => Closed::Broken(error.to_string()),
     }

@@ -50,7 +50,7 @@ impl Record {
             (2, 4) => Self::Credit(class, payload.get_u32()),
             (3, 0) => Self::KeepAlive,
             (4, 4..) => Self::Close(payload.get_u32(), payload),
-            _ => return Err(format!("it sent a record of kind {kind} with {length} bytes, which is none")),
+            _ => return Err(format!("it sent an invalid record of kind {kind} with {length} bytes")),
         }))
     }
 }

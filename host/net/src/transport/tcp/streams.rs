@@ -103,7 +103,7 @@ impl Streams {
             Record::Data(class, data) => {
                 let stream = self.receiving(class)?;
                 if stream.taken + stream.bytes.len() + data.len() > WINDOW {
-                    return Err(malformed("it sent more than it had credit for"));
+                    return Err(malformed("it sent more than its flow control credit allows"));
                 }
                 stream.bytes.extend_from_slice(&data);
             }
@@ -112,7 +112,8 @@ impl Streams {
                 let stream = self.sending.entry(class).or_default();
                 let left =
                     usize::try_from(credit).ok().and_then(|credit| stream.in_flight.checked_sub(credit));
-                stream.in_flight = left.ok_or_else(|| malformed("it gave credit for more than was sent"))?;
+                stream.in_flight = left
+                    .ok_or_else(|| malformed("it granted flow control credit for data that was not sent"))?;
             }
             Record::KeepAlive => {}
             Record::Close(code, reason) => return Err(Closed::peer(code, &reason)),
@@ -128,7 +129,7 @@ impl Streams {
             self.opened.push_back(class);
         }
         let stream = self.receiving.entry(class).or_default();
-        if stream.ended { Err(malformed("it sent on a stream that it had ended")) } else { Ok(stream) }
+        if stream.ended { Err(malformed("it sent data on a stream that it had closed")) } else { Ok(stream) }
     }
 }
 
@@ -163,10 +164,10 @@ mod tests {
     fn a_peer_cannot_make_us_hold_more_than_the_windows() {
         let data = |class, length| Record::Data(class, vec![0; length].into());
         for (records, what) in [
-            (vec![data(1, WINDOW), data(1, 1)], "more than it had credit"),
+            (vec![data(1, WINDOW), data(1, 1)], "more than its flow control credit"),
             ((0..=8).map(|class| data(class, 1)).collect(), "too many streams"),
-            (vec![Record::End(1), data(1, 1)], "had ended"),
-            (vec![Record::Credit(1, 1)], "more than was sent"),
+            (vec![Record::End(1), data(1, 1)], "had closed"),
+            (vec![Record::Credit(1, 1)], "data that was not sent"),
         ] {
             let mut streams = Streams::default();
             let closed = records.into_iter().try_for_each(|record| streams.receive(record)).unwrap_err();

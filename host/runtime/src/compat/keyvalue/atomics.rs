@@ -33,7 +33,7 @@ where
     let lock = exclusive(session, bucket, key).await?;
     let entry = bucket.entry(session, key).await?;
     let (id, before) = match &entry {
-        Some(entry) => (entry.id, number(&entry.value).ok_or_else(|| invalid("it is no decimal number"))?),
+        Some(entry) => (entry.id, number(&entry.value).ok_or_else(|| invalid("it is not a decimal number"))?),
         None => (Id::default(), 0),
     };
     let (delta, added) = (delta.try_into().map_err(|_| overflow())?, bucket.added(session, key, id).await?);
