@@ -43,6 +43,9 @@ impl Response {
 impl Client<'_> {
     /// Returns the result in the notation of `cases.tsv`, and the response.
     pub fn observe(&self, request: &str, aspect: &str) -> Result<(String, Response)> {
+        if let Some(pattern) = aspect.strip_prefix("logged:") {
+            return self.observe_log(request, pattern);
+        }
         let mut released = String::new();
         let response = self.send(request, || {
             if aspect == "early" {
@@ -75,6 +78,18 @@ impl Client<'_> {
         };
         let failure = response.failure.map(|code| format!(" (curl exit {code})")).unwrap_or_default();
         Ok((format!("{} {value}{failure}", response.status()).trim().into(), response))
+    }
+
+    /// Waits until what the node has logged since the request contains the pattern.
+    fn observe_log(&self, request: &str, pattern: &str) -> Result<(String, Response)> {
+        let (start, pattern) = (self.node.log().len(), format!("…{pattern}…"));
+        let (response, began) = (self.send(request, || Ok(()))?, Instant::now());
+        let is_logged = || self.node.log().get(start..).is_some_and(|log| super::matches(&pattern, log));
+        while !is_logged() && began.elapsed() < AGREE {
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        let value = if is_logged() { "logged" } else { "not logged" };
+        Ok((format!("{} {value}", response.status()), response))
     }
 
     /// The line of the node's log that has the response's error id. The node writes its log in the background.
