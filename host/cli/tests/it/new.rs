@@ -113,6 +113,8 @@ fn a_project_in_typescript_is_one_in_javascript_with_types() {
     let read = |name: &str| fs::read_to_string(folder.path().join("shop").join(name)).unwrap();
     assert!(read("main.ts").contains("(request: Request)") && read("main.test.ts").contains("./main.ts"));
     assert!(read("package.json").contains("main.ts") && read("tsconfig.json").contains("strict"));
+    // TypeScript 6 and newer load only the declarations that this option names.
+    assert!(read("tsconfig.json").contains(r#""types": ["node"]"#));
     if there("node") {
         numax(folder.path(), "build shop --quiet").expect(0, &[]);
     }
