@@ -2,6 +2,7 @@
 // line that asked for it: without this a call would end the engine, and a random number would be the same in every instance.
 
 import { describe, refuse } from './errors.js';
+import { guardCallbacks, trackRejections } from './uncaught.js';
 import { endRegistration } from './values.js';
 
 const kept = [];
@@ -20,6 +21,7 @@ for (const [object, name, shown] of [
   kept.push(() => (own ? Object.defineProperty(object, name, own) : delete object[name]));
 }
 refuse('the top level runs while the module is built, and cannot call numax. Do it in a function, for example in init()');
+guardCallbacks();
 
 /** What the console shows for a value. It cannot see the fields of the SDK's web classes. */
 function printable(x) {
@@ -55,6 +57,7 @@ function nameSources({ files, rows }) {
 /** The top level has run. `lines` say where each part of the bundle comes from, see `lineTable` of build.mjs. */
 export function built(lines) {
   nameSources(lines);
+  trackRejections();
   for (const restore of kept) restore();
   refuse(undefined);
   endRegistration();

@@ -8,17 +8,38 @@ const STATUS = { denied: 403, invalid: 400, quota: 429, unavailable: 503 };
 /** What the client is told of a denial: the line that is missing in the policy is for the operator. */
 const shown = (e) => (e.code === 'denied' ? 'denied' : e.message);
 
-const plain = (status, text) =>
+export const plain = (status, text) =>
   new Response(`${text}\n`, { status, headers: { 'content-type': 'text/plain; charset=utf-8' } });
+
+/** The first line for a thrown value. `String` hides the fields of a plain object, and throws for some. */
+function headline(e) {
+  try {
+    const isPlain = typeof e === 'object' && e !== null && [Object.prototype.toString, undefined].includes(e.toString);
+    return isPlain ? JSON.stringify(e) : String(e);
+  } catch {
+    return 'a value that cannot be printed';
+  }
+}
 
 /** An error with its stack and causes. The stack of some engines begins with the message, that of others lacks it. */
 export function describe(e, causes = 4) {
   const stack = String(e?.stack ?? '');
-  const text = (stack.startsWith(String(e)) ? stack : `${String(e)}\n${stack}`).trimEnd();
+  const text = (stack.startsWith(headline(e)) ? stack : `${headline(e)}\n${stack}`).trimEnd();
   return e?.cause instanceof Error && causes > 0 ? `${text}\ncaused by ${describe(e.cause, causes - 1)}` : text;
 }
 
 export const report = (e) => console.error(describe(e));
+
+export const reportRejection = (reason) => console.error(`unhandled rejection: ${describe(reason)}`);
+
+/** Milliseconds from which a timer counts as a timeout, which a handler may leave pending without a warning. */
+export const LONG_TIMER = 1000;
+
+/** `origin` is an error without a message, made where the timer was set. */
+export function reportTimer(origin) {
+  const frames = describe(origin).replace(/^.*/, '');
+  console.warn(`the handler ended before a timer fired, so the code after it may never run; await the timer or clear it${frames}`);
+}
 
 export class HttpError extends Error {
   constructor(status, message = '') {
@@ -29,7 +50,7 @@ export class HttpError extends Error {
   /** Hono asks an error for its answer, and so does `serve`. */
   getResponse() {
     turn.rollback();
-    if (this.status >= 500 || this.code === 'denied') report(this);
+    if (this.status >= 500 || this instanceof NumaxError) report(this);
     return plain(this.status, shown(this));
   }
 }

@@ -6,6 +6,7 @@ import { OutgoingResponse, ResponseOutparam } from 'wasi:http/types@0.2.12';
 import { HttpError, checkedResponse, describe, errorResponse } from './errors.js';
 import { runCall } from './loop.js';
 import { env, turn } from './others.js';
+import { shortTimers } from './uncaught.js';
 import { callable } from './values.js';
 import { BodyReader, BodyWriter, headersOf, lengthOf, tagOf, toFields, toPayload } from './wasi.js';
 import { STATE, fromState } from './web/body.js';
@@ -124,6 +125,8 @@ function respond(response, incoming, out) {
 /** @type {(writer: BodyWriter, error: unknown) => void} */
 function breakOff(writer, error) {
   turn.rollback();
+  // The module could not have awaited its timers.
+  shortTimers.clear();
   // A client that has gone away, or asked for the head alone, is no fault of the module.
   if (tagOf(error) !== 'closed') console.error(`the response broke off: ${tagOf(error) ?? describe(error)}`);
   writer.abort(error);

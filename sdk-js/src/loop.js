@@ -5,6 +5,7 @@
 
 import { poll } from 'wasi:io/poll@0.2.12';
 import { report } from './errors.js';
+import { reportLeftovers } from './uncaught.js';
 import { nativeBlobStream } from './web/streams.js';
 
 /** @typedef {{ subscribe(): Disposable }} Source Something that can become ready. */
@@ -18,6 +19,9 @@ export const unfinished = new Set();
 /** Functions that release host resources when the current call ends. @type {Set<() => void>} */
 export const cleanups = new Set();
 
+/** @type {(() => void)[]} */
+const idle = [];
+
 const EMPTY = /* @__PURE__ */ new Blob();
 
 let scheduled = false;
@@ -26,7 +30,12 @@ let scheduled = false;
 let failCall;
 
 function schedule() {
-  if (scheduled || waiting.size === 0) return;
+  if (waiting.size > 0 || idle.length > 0) queueStep();
+}
+
+/** Every call needs a step, so the build also calls this. The first step is then part of the snapshot. */
+export function queueStep() {
+  if (scheduled) return;
   scheduled = true;
   // Reading a Blob is the only task of the engine that needs no grant. A timer needs `time`.
   nativeBlobStream.call(EMPTY).getReader().read().then(step);
@@ -34,7 +43,12 @@ function schedule() {
 
 function step() {
   scheduled = false;
-  if (waiting.size === 0) return;
+  if (idle.length > 0) idle.shift()?.();
+  else if (waiting.size > 0) wait();
+  schedule();
+}
+
+function wait() {
   const sources = [...waiting.keys()];
   // No pollable outlives the wait, because the host refuses to drop a resource that has one.
   const pollables = sources.map((source) => source.subscribe());
@@ -46,7 +60,6 @@ function step() {
     report(error);
     failCall(error);
   }
-  schedule();
 }
 
 /**
@@ -76,28 +89,47 @@ export function wake(source) {
   callback();
 }
 
-function cleanUp() {
-  if (cleanups.size > 0) for (const cleanup of cleanups) cleanup();
-}
-
-/** @returns {Promise<void> | void} */
-function finish() {
-  return unfinished.size > 0 ? Promise.allSettled(unfinished).then(finish) : cleanUp();
+/**
+ * Calls `callback` when no promise job is left, before the loop waits again.
+ * @param {() => void} callback
+ */
+function whenIdle(callback) {
+  idle.push(callback);
+  schedule();
 }
 
 /**
- * Runs one call of the host. Promises are slow in this engine, so a synchronous handler needs none.
+ * Runs one call of the host. The call ends when no promise job is left, because only then are its unhandled rejections known.
  * @param {() => Promise<unknown> | void} handler
- * @returns {Promise<void> | void}
+ * @returns {Promise<void>}
  */
 export function runCall(handler) {
-  const running = handler()?.then(finish) ?? finish();
-  if (!running) return undefined;
   return new Promise((resolve, reject) => {
-    failCall = (error) => {
-      cleanUp();
-      reject(error);
+    /** @type {{ error: unknown } | undefined} */
+    let failure;
+    let isOver = false;
+    const end = () => {
+      if (isOver) return;
+      if (!failure && unfinished.size > 0) {
+        void Promise.allSettled(unfinished).then(finish);
+      } else if (cleanups.size > 0) {
+        for (const cleanup of cleanups) cleanup();
+        cleanups.clear();
+        finish();
+      } else {
+        isOver = true;
+        reportLeftovers();
+        if (failure) reject(failure.error);
+        else resolve();
+      }
     };
-    running.then(resolve, failCall);
+    const finish = () => whenIdle(end);
+    failCall = (error) => {
+      failure ??= { error };
+      finish();
+    };
+    const running = handler();
+    if (running) running.then(finish, failCall);
+    else finish();
   });
 }

@@ -2,6 +2,7 @@
 //
 // The engine compiles regular expressions and its own built-in functions on first use.
 
+import { queueStep } from './loop.js';
 import { headersOf } from './wasi.js';
 
 /** The engine keeps the layout of an object only while one such object lives. @type {unknown[]} */
@@ -14,4 +15,5 @@ export async function warmUp() {
   const request = new Request('http://localhost/', { method: 'POST', headers, body: '{}' });
   const response = Response.json(await request.clone().json());
   kept.push(request, response, new Response(response.body, response), Number.isSafeInteger(1), Number.isInteger(1));
+  queueStep();
 }

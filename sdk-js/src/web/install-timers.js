@@ -1,8 +1,10 @@
 // Timers on the SDK's event loop. Bundled only if the module uses timers or clocks.
 
 import { now, subscribeInstant } from 'wasi:clocks/monotonic-clock@0.2.12';
+import { LONG_TIMER } from '../errors.js';
 import { isRunning } from '../values.js';
 import { unwatch, watch } from '../loop.js';
+import { reportOldRejections, shortTimers } from '../uncaught.js';
 import { define } from './idl.js';
 
 /** @typedef {{ id: number, due: bigint, period?: bigint, run: () => void }} Timer Times are in nanoseconds. */
@@ -27,6 +29,8 @@ function fire() {
   const [timer] = timers.splice(0, 1);
   if (timer.period === undefined) rearm();
   else insert({ ...timer, due: now() + timer.period });
+  shortTimers.delete(timer.id);
+  reportOldRejections(timer.due);
   timer.run();
 }
 
@@ -36,12 +40,14 @@ const starter = (repeats) => (callback, milliseconds = 0, ...args) => {
   if (typeof callback !== 'function') throw new TypeError('the callback of a timer must be a function');
   const delay = BigInt(Math.max(milliseconds | 0, 0)) * 1_000_000n;
   insert({ id: ++lastId, due: now() + delay, period: repeats ? delay : undefined, run: () => callback(...args) });
+  if (!repeats && (milliseconds | 0) < LONG_TIMER) shortTimers.set(lastId, new Error());
   return lastId;
 };
 
 /** @param {unknown} id */
 function clear(id) {
   const index = timers.findLastIndex((timer) => timer.id === Number(id));
+  shortTimers.delete(Number(id));
   if (index >= 0) timers.splice(index, 1);
   rearm();
 }
@@ -54,7 +60,7 @@ define(AbortSignal, {
     if (!(milliseconds >= 0)) throw new TypeError(`a timeout must be a number of milliseconds, not ${milliseconds}`);
     const controller = new AbortController();
     const abort = () => controller.abort(new DOMException('The operation was aborted due to timeout', 'TimeoutError'));
-    setTimeout(abort, Math.min(milliseconds, 2 ** 31 - 1));
+    shortTimers.delete(Number(setTimeout(abort, Math.min(milliseconds, 2 ** 31 - 1))));
     return controller.signal;
   },
 });
