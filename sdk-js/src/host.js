@@ -18,6 +18,11 @@ import * as timers from 'numax:runtime/timers@0.2.0';
 import * as turn from 'numax:runtime/turn@0.2.0';
 import * as environment from 'wasi:cli/environment@0.2.12';
 
+const last = { time: 0, count: 0 };
+
+/** The time and the counter of the last id that this instance made. */
+export const lastId = () => last;
+
 export { send } from './outgoing.js';
 export {
   changes, cluster, counters, docs, info, lists, live, local, maps,

@@ -24,6 +24,7 @@
  *
  * **Limits.** A key, a field's name, an element and a topic have at most 8 KiB, a value 1 MiB. Keys that begin with `__nx/` are
  * reserved. A turn writes at most 10,000 operations and 4 MiB, and changes or removes at most 64 MiB of stored values.
+ * It holds at most 100 locks, and publishes at most 1,000 messages and 1 MiB. {@link inTurns} spreads more over several turns.
  * Strings are Unicode text: half of a surrogate pair is refused.
  *
  * **Errors.** An argument of a wrong type is a TypeError, everything else a {@link NumaxError}. Reading fails with `denied`, `invalid`
@@ -54,7 +55,7 @@ export class HttpError extends Error {
 /** Why a call was refused: who can help is the operator, the caller, time, or the node. */
 export type Code = 'denied' | 'invalid' | 'quota' | 'unavailable';
 
-/** A call was refused. Not caught, it is answered with 403, 400, 429 or 503. */
+/** A call was refused. If it is not caught, it is logged with its stack, and the client gets 403, 400, 429 or 503. */
 export class NumaxError extends HttpError {
   constructor(code: Code, detail: string);
   readonly code: Code;
@@ -69,7 +70,7 @@ export interface Range {
   before?: string;
   /** From the end to the beginning. */
   backwards?: boolean;
-  /** At most so many. */
+  /** The most entries to return or remove. 0, the default, means no limit. */
   limit?: number;
 }
 
@@ -280,7 +281,8 @@ export function onPeer(f: (peer: Peer) => unknown): void;
 export const turn: {
   /**
    * Holds the lock of this name until the turn ends: who reads, decides and writes takes it first. Other nodes are not asked.
-   * `unavailable` after 10 s, and when two wait for each other.
+   * `unavailable` after 10 s, and when two wait for each other. A turn holds at most 100 locks; one more is `invalid`.
+   * Waiting for a timer or a `fetch` ends the turn, and so releases the lock.
    */
   lockHere(name: string): void;
   /** Ends the turn and begins another. */
@@ -289,7 +291,10 @@ export const turn: {
   rollback(): void;
 };
 
-/** The items, with a commit after every 1,000: for work that is more than one turn holds. */
+/**
+ * Yields the items, and commits between them: after every 1,000, and whenever the turn has used half of one of its limits.
+ * So one item may use up to half of each limit, such as 50 locks or 5,000 operations. A commit releases the turn's locks.
+ */
 export function inTurns<T>(items: Iterable<T>): Generator<T, void, undefined>;
 
 /** Streams these values to who asked, when the answer is a success: all first, then what changes. */
@@ -308,9 +313,20 @@ export const live: {
 export const env: Readonly<Record<string, string | undefined>>;
 
 /** About this module and its node. */
-export const info: { name(): string; grants(): string[]; node(): string };
+export const info: {
+  name(): string;
+  grants(): string[];
+  node(): string;
+  /** The IP address of the request's client, as a trusted proxy reports it if there is one. Undefined outside a request. */
+  clientAddress(): string | undefined;
+};
 
-/** An id that sorts by time (it needs `random` and `time` in the policy); with a time, the bound of a range: ids made since then come after it. */
+/**
+ * An id of 32 hexadecimal digits that sorts by time. Within an instance, each id is greater than the one before. Ids that different
+ * instances make in the same millisecond have no order. It needs `random` and `time` in the policy.
+ *
+ * With a time, it returns the bound of a range: ids made since then come after it.
+ */
 export function id(at?: Date | number): string;
 
 /** Hashes of passwords that are slow on purpose: Argon2id. A call counts as some tens of milliseconds of CPU time. */

@@ -3,9 +3,10 @@
 export { HttpError, NumaxError } from './errors.js';
 export { counter, counters, doc, docs, list, lists, local, map, maps } from './families.js';
 export { pnCounter, pnCounters, register, registers, set, sets } from './families.js';
+export { id } from './id.js';
 export { watch } from './on/change.js';
 export { subscribe } from './on/message.js';
 export { onPeer } from './on/peer.js';
 export { cron, every } from './on/tick.js';
-export { env, fetch, follow, id, info, inTurns, live, passwords, peers, publish, turn } from './others.js';
+export { env, fetch, follow, info, inTurns, live, passwords, peers, publish, turn } from './others.js';
 export { json } from './values.js';

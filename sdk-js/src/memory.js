@@ -1,10 +1,13 @@
 // numax:runtime in memory, for tests: the functions of the host with its limits and errors, and no policy but what a test
 // denies.
 
+import { Buffer } from 'node:buffer';
 import { env } from 'node:process';
 import { Memory, member } from './node.js';
+import { currentCall } from './parity.js';
+import { MAX_EDITS, operationBytes } from './testing/limits.js';
 
-const MAX = { name: 8 << 10, value: 1 << 20, page: 10_000, operations: 10_000, bytes: 4 << 20 };
+const MAX = { name: 8 << 10, value: 1 << 20, page: 10_000, topic: 255, payload: 64 << 10, editor: 1 << 10, live: 100 };
 
 const size = (x) => (typeof x === 'string' ? Buffer.byteLength(x) : (x?.length ?? 0));
 const order = (a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b));
@@ -24,16 +27,26 @@ function allowed(family, key, entry = '') {
   return Memory.here;
 }
 
+/** Counts towards the turn's limits, in place of what was counted under this name. */
+function charge(name, cost) {
+  const excess = Memory.here.turn.usage.charge(JSON.stringify(name), cost);
+  if (excess) refuse(excess);
+}
+
+const charged = (name) => Memory.here.turn.usage.costs.get(JSON.stringify(name)) ?? {};
+
 /** Writes within the turn's limits, to which only the last write of an entry counts. */
 function write(family, key, entry, x, time) {
-  const { turn } = allowed(family, key, entry);
-  const [slot, own] = [JSON.stringify([family, key, entry]), size(key + entry) + size(fitting('a value', x, MAX.value))];
-  const total = turn.bytes - (turn.sizes.get(slot) ?? 0) + own;
-  const full = turn.sizes.size === MAX.operations && !turn.sizes.has(slot);
-  if (full || total > MAX.bytes) refuse('batch too large: write the rest in another turn');
-  turn.sizes.set(slot, own);
-  turn.bytes = total;
-  Memory.here.write(family, key, entry, copy(x), time);
+  const node = allowed(family, key, entry);
+  const isCounter = typeof x === 'bigint';
+  const name = [family, key, isCounter ? '' : entry];
+  const stored = node.read(family, key, entry);
+  const replaced = charged(name).replaced ?? (stored === undefined ? 0 : 1 + size(entry) + size(stored));
+  const payload = size(key) + (isCounter ? 20 : size(entry) + size(fitting('a value', x, MAX.value)));
+  const bytes = operationBytes(payload, family === 'local' || time < 0 ? 0 : 1);
+  // Removing what only this turn has written leaves no operation.
+  charge(name, x === undefined && replaced === 0 && family !== 'local' ? {} : { operations: 1, bytes, replaced });
+  node.write(family, key, entry, copy(x), time);
 }
 
 const names = (family, key) => [...allowed(family, key).row(family, key).keys()];
@@ -156,10 +169,20 @@ function count(whole, units) {
   return [...before].length;
 }
 
+/** From its first edit on, a turn holds a document like a lock. */
+function hold(key, part) {
+  const node = allowed('docs', key, part);
+  charge(['hold', key], { documents: 1 });
+  node.lock(`document ${key}`);
+}
+
 function splice(key, part, start, end, chunk) {
+  const bytes = (charged(['docs', key]).bytes ?? operationBytes(size(key), 0) + 48) + size(fitting('an edit', chunk, MAX.value));
+  if (bytes > MAX_EDITS) refuse(`the edits of the text "${key}" in one turn take ${bytes} bytes, the limit is ${MAX_EDITS}; write the rest in another turn`);
+  charge(['docs', key], { operations: 1, bytes });
   const taken = characters(key, part).map((name) => name.split(' ')[0]);
   let at = taken[start - 1];
-  for (const character of fitting('an edit', chunk, MAX.value)) {
+  for (const character of chunk) {
     at = Memory.here.position(at, taken[start]);
     Memory.here.write('docs', key, `${at} ${part}`, character);
   }
@@ -167,6 +190,7 @@ function splice(key, part, start, end, chunk) {
 }
 
 function edit(key, part, index, length, chunk) {
+  hold(key, part);
   const old = text(key, part);
   splice(key, part, count(old, index), count(old, index + length), chunk);
 }
@@ -177,6 +201,7 @@ export const docs = {
   get: text,
   json: (key) => JSON.stringify(Object.fromEntries(parts(key).map((part) => [part, [{ insert: text(key, part) }]]))),
   set(key, part, value) {
+    hold(key, part);
     const [old, wanted] = [[...text(key, part)], [...value]];
     let [head, tail] = [0, 0];
     while (head < Math.min(old.length, wanted.length) && old[head] === wanted[head]) head += 1;
@@ -185,26 +210,69 @@ export const docs = {
   },
   insert: (key, part, index, chunk) => edit(key, part, index, 0, chunk),
   remove: (key, part, index, length) => edit(key, part, index, length, ''),
-  clear: (key) => parts(key).forEach((part) => docs.set(key, part, '')),
+  clear(key) {
+    hold(key);
+    for (const part of parts(key)) docs.set(key, part, '');
+  },
   keys: (within) => page(keys('docs', within)),
   stateVector: noYjs,
   diff: noYjs,
   applyUpdate: noYjs,
 };
 
-/** One call at a time runs on nodes in memory, so a lock is always free. */
-export const turn = { lockHere: () => {}, commit: () => Memory.here.commit(), rollback: () => Memory.here.rollback() };
+export const turn = {
+  /** One turn at a time runs on nodes in memory, so a lock is always free. */
+  lockHere(name) {
+    charge(['lock', fitting('a name', name, MAX.name)], { locks: 1 });
+    Memory.here.lock(`lock ${name}`);
+  },
+  commit: () => Memory.here.commit(),
+  rollback: () => Memory.here.rollback(),
+  usage: () => Memory.here.turn.usage.percent(),
+};
 
 /** A test calls what was registered by itself. */
 export const [timers, changes] = [{}, {}];
-export const messaging = { publish: (topic, payload) => write('messaging', topic, '', fitting('a payload', payload, 64 << 10)) };
 
-const follow = (family, pattern) => (allowed(family, pattern).serving ? undefined : refuse('no request is being served'));
-export const live = { follow, recheck: follow, edit: (key) => follow('docs', key), listen: (topics) => follow('messaging', topics) };
+export const messaging = {
+  publish(topic, payload) {
+    const node = allowed('messaging', topic);
+    if (!/^[^.*>\s\p{Cc}]+(\.[^.*>\s\p{Cc}]+)*$/u.test(fitting('a topic', topic, MAX.topic))) {
+      refuse(`${JSON.stringify(topic)} is no topic: it needs segments between dots, without spaces and wildcards`);
+    }
+    charge(['message', node.turn.usage.costs.size], { messages: 1, payloads: size(fitting('a payload', payload, MAX.payload)) });
+    node.write('messaging', topic, '', copy(payload));
+  },
+};
 
-export const info = { name: () => 'test', grants: () => [], node: () => Memory.here.id };
+/** Adds a name to what the request's connection carries. */
+function carry(how, family, pattern, entry) {
+  allowed(family, pattern, entry);
+  const names = currentCall()?.liveNames ?? refuse('live calls work only in a GET request, before its response begins');
+  const name = JSON.stringify([how, family, pattern, entry]);
+  if (names.size === MAX.live && !names.has(name)) refuse(`a connection can name ${MAX.live} keys and topics; use a pattern`);
+  names.add(name);
+}
+
+export const live = {
+  follow: (family, pattern) => carry('follow', family, pattern),
+  recheck: (family, key, entry) => carry('recheck', family, key, entry),
+  edit: (key, _write, name) => carry('edit', 'docs', key, fitting('a name', name, MAX.editor)),
+  listen: (topics) => carry('listen', 'messaging', fitting('a topic', topics, MAX.topic)),
+};
+
+export const info = {
+  name: () => 'test',
+  grants: () => [],
+  node: () => Memory.here.id,
+  clientAddress: () => (currentCall()?.kind.endsWith('request') ? '127.0.0.1' : undefined),
+};
 export const cluster = { peers: () => Array.from(Memory.here.linked, (node) => member(node, 'alive')) };
-export const environment = { getEnvironment: () => Object.entries(env) };
+export const environment = { getEnvironment: () => Object.entries(Memory.here.env ?? env) };
+
+/** The test's own ids follow the real clock, so they are counted apart from those of a node. */
+const lastIdOfTest = { time: 0, count: 0 };
+export const lastId = () => currentCall()?.memory.lastId ?? lastIdOfTest;
 
 /** Differs each time like the host's hashes, and protects nothing. */
 const salted = (password, salt) => `$test$${salt}$${Buffer.from(fitting('a password', password, 4096)).toString('hex')}`;
@@ -215,7 +283,15 @@ export const passwords = {
     hash.startsWith('$test$') ? salted(password, hash.split('$')[2]) === hash : refuse('this is no hash of a node in memory'),
 };
 
-export function send(request, timeout) {
+export async function send(request, timeout) {
   turn.commit();
-  return fetch(request, { signal: AbortSignal.any([request.signal, AbortSignal.timeout(timeout)]) });
+  const whole = async () => {
+    const response = await fetch(request, { signal: AbortSignal.any([request.signal, AbortSignal.timeout(timeout)]) });
+    await response.clone().arrayBuffer();
+    return response;
+  };
+  const call = currentCall();
+  if (!call) return whole();
+  call.count('unfinished', 1);
+  return call.wait(whole).finally(() => call.count('unfinished', -1));
 }

@@ -1,5 +1,8 @@
 // A node in memory, for tests: a log of writes, and an index of those that are not replaced. See docs/design/sdks.md.
 
+import { currentCall } from './parity.js';
+import { Usage } from './testing/limits.js';
+
 let [nodes, numbers] = [0, 0];
 const hex = (number, digits = 8) => number.toString(16).padStart(digits, '0');
 const below = (map, name) => map.get(name) ?? map.set(name, new Map()).get(name);
@@ -8,8 +11,18 @@ const below = (map, name) => map.get(name) ?? map.set(name, new Map()).get(name)
 export const member = ({ id }, state) => ({ id, name: '', addresses: [], state });
 
 export class Memory {
+  /** Milliseconds for which handlers have waited for timers. */
+  static elapsed = 0;
+  static #last = new Memory();
+
   /** The node that the functions of the host speak to. */
-  static here = new Memory();
+  static get here() {
+    return currentCall()?.memory ?? Memory.#last;
+  }
+
+  static set here(memory) {
+    Memory.#last = memory;
+  }
 
   id = hex(++nodes, 64);
   log = [];
@@ -17,32 +30,115 @@ export class Memory {
   rows = new Map();
   denied = new Set();
   linked = new Set();
-  serving = false;
-  now = undefined;
   clock = 0;
+  /** The module's settings, unless they are those of the process. */
+  env = undefined;
+  lastId = { time: 0, count: 0 };
+  /** Milliseconds by which the test has moved the clock forward. */
+  skipped = 0;
+  /** The commits that watchers, subscribers and peers have not got yet. */
+  news = [];
+  /** Where the open turn begins in the log, what it has used of its limits, and the locks and documents that it holds. */
+  turn = { start: 0, usage: new Usage(), locks: new Set() };
+  /** For each write in the log, what its entry held before. */
+  #before = [];
+  /** The committed writes that the open turn does not see. They belong at `turn.start`. */
+  #hidden = [];
+  /** For each lock, the length of the log when it was last released. */
+  #released = new Map();
+  #isInterleaved = false;
+  #clockOffset = undefined;
 
-  constructor() {
+  /** The time, if the test has set it. */
+  get now() {
+    return this.#clockOffset === undefined ? undefined : this.#clockOffset + Memory.elapsed;
+  }
+
+  set now(time) {
+    const step = time - (this.now ?? Date.now());
+    if (step < 0) this.lastId = { time: 0, count: 0 };
+    else this.skipped += step;
+    this.#clockOffset = time - Memory.elapsed;
+  }
+
+  /** How many writes are committed. What a test writes outside of a call counts at once. */
+  get committed() {
+    return this.#isInterleaved ? this.turn.start + this.#hidden.length : this.log.length;
+  }
+
+  /** Starts a turn of a call, which sees the first `visible` writes of the log. */
+  begin(visible, isInterleaved) {
     this.commit();
+    this.#isInterleaved = isInterleaved;
+    this.#hidden = this.#rewind(Math.min(visible, this.log.length));
+    this.turn.start = this.log.length;
+  }
+
+  /** Commits, and shows the whole log again. Returns how much of it the call has seen. */
+  end() {
+    this.commit();
+    const seen = this.log.length;
+    this.#reveal(Infinity);
+    this.#isInterleaved = false;
+    return seen;
+  }
+
+  /** The holder of a lock sees all that the last holder saw and wrote. */
+  lock(name) {
+    this.turn.locks.add(name);
+    this.#reveal(this.#released.get(name) ?? 0);
   }
 
   commit() {
-    /** Where the turn begins in the log, and what it has written: by entry, and in all. */
-    this.turn = { start: this.log.length, sizes: new Map(), bytes: 0 };
+    if (this.log.length > this.turn.start) {
+      this.#reveal(Infinity);
+      this.news.push({ writes: this.log.slice(this.turn.start), isInterleaved: this.#isInterleaved });
+    }
+    for (const name of this.turn.locks) this.#released.set(name, this.log.length);
+    this.turn = { start: this.log.length, usage: new Usage(), locks: new Set() };
   }
 
   rollback() {
-    this.rows.clear();
-    this.merge(this.log.splice(0).slice(0, this.turn.start));
-    this.commit();
+    this.#rewind(this.turn.start);
+    this.turn.usage.rollback();
+  }
+
+  /** Undoes and returns the writes behind the first `length`. */
+  #rewind(length) {
+    const writes = this.log.splice(length);
+    for (const write of writes.toReversed()) this.#store(write, this.#before.pop());
+    return writes;
+  }
+
+  /** Shows the first `length` committed writes, and repeats the turn's own writes after them. */
+  #reveal(length) {
+    if (this.#hidden.length === 0 || length <= this.turn.start) return;
+    const own = this.#rewind(this.turn.start);
+    for (const write of this.#hidden.splice(0, length - this.log.length)) this.apply(write);
+    this.turn.start = this.log.length;
+    for (const write of own) {
+      // A removal takes only what it has seen, and a default gives way.
+      if (write.value !== undefined && write.time >= 0) {
+        const replaces = this.row(write.family, write.key).get(write.entry) ?? [];
+        if (typeof write.value === 'bigint') write.value += (replaces.at(-1)?.value ?? 0n) - (write.replaces.at(-1)?.value ?? 0n);
+        Object.assign(write, { replaces, time: Math.max(this.clock, write.time), number: ++numbers });
+      }
+      this.apply(write);
+    }
+  }
+
+  #store({ family, key, entry }, writes) {
+    if (writes.length > 0) this.row(family, key).set(entry, writes);
+    else this.row(family, key).delete(entry);
   }
 
   apply(write) {
+    const before = this.row(write.family, write.key).get(write.entry) ?? [];
     this.log.push(write);
+    this.#before.push(before);
     this.clock = Math.max(this.clock, write.time);
-    const row = this.row(write.family, write.key);
-    const left = [...(row.get(write.entry) ?? []), write].filter((w) => w.value !== undefined && !write.replaces.includes(w));
-    if (left.length > 0) row.set(write.entry, left.sort((a, b) => a.time - b.time || a.number - b.number));
-    else row.delete(write.entry);
+    const left = [...before, write].filter((w) => w.value !== undefined && !write.replaces.includes(w));
+    this.#store(write, left.sort((a, b) => a.time - b.time || a.number - b.number));
   }
 
   /** Applies those that are new here. */

@@ -10,12 +10,16 @@ export const turn = {
   rollback: () => call(host.turn.rollback),
 };
 
-/** Items a turn takes: a tenth of the host's limit leaves room for ten writes for each. */
+/** The most items in one turn. */
 const IN_TURN = 1000;
+
+/** The percentage of a turn's limits at which the next item starts a new turn. */
+const FULL = 50;
 
 export function* inTurns(items) {
   let count = 0;
   for (const item of items) {
+    if (call(host.turn.usage) >= FULL) host.turn.commit();
     yield item;
     if (++count % IN_TURN === 0) host.turn.commit();
   }
@@ -44,6 +48,7 @@ export const info = {
   name: () => call(host.info.name),
   grants: () => call(host.info.grants),
   node: () => call(host.info.node),
+  clientAddress: () => call(host.info.clientAddress),
 };
 
 export const passwords = {
@@ -71,13 +76,3 @@ export const env = /* @__PURE__ */ new Proxy(
     getOwnPropertyDescriptor: (_, name) => Object.getOwnPropertyDescriptor(settings(), name),
   },
 );
-
-const hex = (number, digits) => number.toString(16).padStart(digits, '0');
-
-export function id(at) {
-  const now = Number(at ?? Date.now());
-  // The clock of a module that may not read it stands still: its ids would not sort, and be stored like that for good.
-  if (at === undefined && now === 0) throw new NumaxError('denied', 'time = true');
-  const time = hex(now, 12);
-  return at === undefined ? `${time}${Array.from(crypto.getRandomValues(new Uint8Array(10)), (byte) => hex(byte, 2)).join('')}` : time;
-}

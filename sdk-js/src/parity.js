@@ -4,18 +4,31 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { argv } from 'node:process';
 import { pathToFileURL } from 'node:url';
 
-/** @type {AsyncLocalStorage<boolean>} */
+/** @import { Call } from './testing/scheduler.js' */
+
+/** @type {AsyncLocalStorage<Call | undefined>} */
 const guest = new AsyncLocalStorage();
 
+/** The call of a test node that the caller runs in. */
+export const currentCall = () => guest.getStore();
+
 /** Whether the caller runs in a handler of a test node. */
-export const inGuest = () => guest.getStore() === true;
+export const inGuest = () => currentCall() !== undefined;
 
 /**
  * Runs a handler of a test node.
  * @template T
  * @param {() => T} handler
+ * @param {Call} call
  */
-export const asGuest = (handler) => guest.run(true, handler);
+export const asGuest = (handler, call) => guest.run(call, handler);
+
+/**
+ * Runs code that is no part of the module, such as the HTTP client of Node.js.
+ * @template T
+ * @param {() => T} f
+ */
+export const outsideGuest = (f) => guest.run(undefined, f);
 
 /** What Node.js has and a real node lacks. The README has the same list. @type {[object, string[]][]} */
 const MISSING = [

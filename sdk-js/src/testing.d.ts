@@ -16,7 +16,10 @@ export interface Node {
   turn<T>(f: () => T | Promise<T>): Promise<T>;
   /** Denies these families: `'sets'`. */
   deny(...families: string[]): void;
-  /** Sets the node's clock, which decides which of concurrent writes is the later one. */
+  /**
+   * Sets the node's clock. It decides which of concurrent writes is the later one, and handlers read it through `Date` and `id()`.
+   * From then on it stands still, except while handlers wait for timers. `performance.now()` follows it forward only.
+   */
   at(time: Date | number): void;
   /** Links two nodes: they exchange what they have, and from now on everything at once. */
   sync(other: Node): Promise<void>;
@@ -24,5 +27,17 @@ export interface Node {
   cut(other: Node): Promise<void>;
 }
 
+export interface Options {
+  /** The module's settings. By default it sees `process.env`. */
+  env?: Record<string, string | undefined>;
+  /** The most bytes in a request's body, as `http.max_body`: 16 MiB by default. A longer body gets 413. */
+  maxBody?: number;
+  /**
+   * Runs concurrent requests side by side, so that a missing `turn.lockHere` shows. The node's other methods do not wait for
+   * these requests. By default, each request waits for the one before.
+   */
+  interleave?: boolean;
+}
+
 /** An empty node that runs this module: `import * as app from './main.js'`. */
-export function node(module: object): Node;
+export function node(module: object, options?: Options): Node;

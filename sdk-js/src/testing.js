@@ -1,16 +1,21 @@
 // Nodes in memory, for tests.
 
+import { AsyncResource } from 'node:async_hooks';
 import { register } from 'node:module';
-import { checkedResponse, errorResponse } from './errors.js';
 import './crypto/parity.js';
+import { plain } from './errors.js';
 import './intl/parity.js';
 import { Memory, member } from './node.js';
 import * as change from './on/change.js';
 import * as message from './on/message.js';
 import * as peer from './on/peer.js';
 import * as tick from './on/tick.js';
-import { env } from './others.js';
-import { asGuest, hideMissingApis } from './parity.js';
+import { hideMissingApis } from './parity.js';
+import { installClock } from './testing/clock.js';
+import { receive, serve } from './testing/request.js';
+import { Call, nextTask } from './testing/scheduler.js';
+import { logUncaughtErrors } from './testing/uncaught.js';
+import { interceptWaits } from './testing/waits.js';
 
 // `import page from './index.html'` as in a build, for `node --import @numax/sdk/test --test`.
 const html = `import { readFile } from 'node:fs/promises';
@@ -20,50 +25,59 @@ export const load = async (url, context, next) => url.endsWith('.html')
 register(`data:text/javascript,${encodeURIComponent(html)}`);
 
 hideMissingApis();
+installClock();
+interceptWaits();
+logUncaughtErrors();
 
-/** Calls are made one after another, whatever a test does not wait for. */
+/** Calls are made one after another, whatever a test does not wait for. Only interleaved requests are not. */
 let last = Promise.resolve();
 
 function queued(f) {
-  const done = last.then(f);
+  const done = last.then(AsyncResource.bind(f));
   last = done.catch(() => {});
   return done;
+}
+
+function checkedOptions({ env, maxBody = 16 << 20, interleave = false, ...others }) {
+  const [unknown] = Object.keys(others);
+  if (unknown) throw new TypeError(`a test node has no option ${unknown}; its options are env, maxBody and interleave`);
+  if (!Number.isSafeInteger(maxBody) || maxBody < 0) throw new TypeError(`maxBody must be a number of bytes, not ${maxBody}`);
+  const settings = env && Object.entries(env).filter(([, value]) => value !== undefined);
+  return { env: settings && Object.fromEntries(settings.map(([name, value]) => [name, String(value)])), maxBody, interleave };
 }
 
 class Node {
   #memory = (Memory.here = new Memory());
   #module;
+  #options;
   #begun = false;
-  /** How much of the log was told. */
-  #told = 0;
+  /** Resolves when `init` has run, for interleaved requests. */
+  #ready;
   id = this.#memory.id;
 
-  constructor(module) {
+  constructor(module, options) {
     this.#module = module;
+    this.#options = checkedOptions(options);
+    this.#memory.env = this.#options.env;
   }
 
-  fetch = (path, init) =>
-    this.turn(async () => {
-      const request = new Request(new URL(path, 'http://localhost'), init);
-      if (!request.headers.has('host')) request.headers.set('host', new URL(request.url).host);
-      this.#memory.serving = true;
-      const handle = async () => checkedResponse(await this.#module.default.fetch(request, env));
-      const response = await handle().catch(errorResponse);
-      this.#memory.serving = false;
-      if (response.status >= 500) this.#memory.rollback();
-      this.#memory.commit();
-      return response.body === null ? response : new Response(await response.arrayBuffer(), response);
-    });
+  fetch = (path, init) => (this.#options.interleave ? this.#interleaved(path, init) : queued(() => this.#sequential(path, init)));
 
   tick = () =>
     queued(async () => {
       for (const { f } of tick.noted) await this.#handle(f);
     });
 
-  turn = (f) => queued(() => this.#turn(f));
-  run = () => this.turn(() => this.#module.run());
+  turn = (f) => queued(() => this.#call(f, 'one turn'));
+  run = () => queued(() => this.#call(() => this.#module.run(), 'event'));
   shutdown = () => queued(() => this.#handle(() => this.#module.shutdown?.()));
-  at = (time) => void (this.#memory.now = Number(time));
+
+  at = (time) => {
+    const milliseconds = time instanceof Date || typeof time === 'number' ? new Date(time).getTime() : NaN;
+    if (!(milliseconds >= 0)) throw new TypeError(`at() needs a Date or milliseconds since 1970, not ${String(time)}`);
+    this.#memory.now = milliseconds;
+  };
+
   deny = (...families) => families.forEach((family) => this.#memory.denied.add(family));
 
   sync = (other) =>
@@ -85,36 +99,73 @@ class Node {
     });
 
   /** A call of the long-lived instance, which does not hear of what it writes. */
-  #handle = (f) => this.#turn(f, false);
+  #handle = (f) => this.#call(f, 'event', false);
 
-  #take = (other) => this.#turn(() => this.#memory.merge(other.#memory.log.filter((w) => !['local', 'messaging'].includes(w.family))));
+  #take = (other) =>
+    this.#call(() => this.#memory.merge(other.#memory.log.filter((w) => !['local', 'messaging'].includes(w.family))), 'one turn');
+
+  async #begin() {
+    if (this.#begun) return;
+    this.#begun = true;
+    if (this.#module.init) return this.#handle(() => this.#module.init());
+    this.#memory.commit();
+    return this.#announce(false);
+  }
 
   /** Runs `f`, after `init`, and then what hears of its doings. */
-  async #turn(f, heard = true) {
-    if (!this.#begun) {
-      this.#begun = true;
-      await this.#handle(() => this.#module.init?.());
-    }
-    const memory = (Memory.here = this.#memory);
-    memory.commit();
-    let result;
+  async #call(f, kind, heard = true) {
+    await this.#begin();
+    interceptWaits();
+    const result = await new Call(this.#memory, kind).run(f);
+    await this.#announce(heard);
+    return result;
+  }
+
+  async #sequential(path, init) {
+    await this.#begin();
+    const response = await this.#request(new Call(this.#memory, 'request'), path, init);
+    await this.#announce(true);
+    return response;
+  }
+
+  async #interleaved(path, init) {
+    await (this.#ready ??= queued(() => this.#begin()));
+    await last;
+    // Requests that are sent together start from the same state.
+    const visible = this.#memory.committed;
+    await nextTask();
+    const response = await this.#request(new Call(this.#memory, 'interleaved request'), path, init, visible);
+    await queued(() => this.#announce(true));
+    return response;
+  }
+
+  async #request(call, path, init, visible) {
+    const request = await receive(call, path, init, this.#options.maxBody);
+    if (request instanceof Response) return request;
+    let hasHead = false;
+    interceptWaits();
     try {
-      result = await asGuest(f);
+      return await call.run(() => serve(call, this.#module.default, request, () => (hasHead = true)), visible);
     } catch (e) {
-      memory.rollback();
-      throw e;
+      if (hasHead) throw e;
+      // A timer has thrown, and its error is logged.
+      return plain(500, 'internal error');
     }
-    memory.commit();
-    const news = memory.log.slice(this.#told);
-    this.#told = memory.log.length;
-    if (news.length > 0 && heard) await this.#handle(() => change.handler.onChange(memory.changes(news)));
+  }
+
+  /** Passes the new commits on to watchers, peers and subscribers. */
+  async #announce(heard) {
+    const memory = this.#memory;
+    const commits = memory.news.splice(0);
+    const news = commits.flatMap(({ writes }) => writes);
+    const watched = commits.filter(({ isInterleaved }) => heard || isInterleaved).flatMap(({ writes }) => writes);
+    if (watched.length > 0) await this.#handle(() => change.handler.onChange(memory.changes(watched)));
     if (news.length > 0) for (const node of memory.linked) await node.#take(this);
     for (const { key: topic, value: payload } of news.filter(({ family }) => family === 'messaging')) {
       for (const node of [this, ...memory.linked]) await node.#handle(() => message.handler.onMessage({ topic, payload, node: this.id }));
     }
     Memory.here = memory;
-    return result;
   }
 }
 
-export const node = (module) => new Node(module);
+export const node = (module, options = {}) => new Node(module, options);
