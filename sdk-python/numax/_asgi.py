@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import sys
+import threading
 import traceback
 from collections.abc import Callable, Coroutine, Iterator
+from string import punctuation
 from typing import Any, TypeAlias
-from urllib.parse import unquote
+from urllib.parse import quote, unquote
 
 from numax import _host
 from numax.errors import HttpError
@@ -84,6 +87,24 @@ class _Call:
         while self.next_message():
             pass
 
+    def resume(self) -> None:
+        """Lets the app return from `send` when the loop next runs."""
+        self._resumed.set()
+
+    @property
+    def has_received(self) -> bool:
+        return not self._inbox
+
+    def log_failure(self) -> None:
+        """Logs it if the app has failed while nobody was waiting for its messages."""
+        for message in self._outbox:
+            if message["type"].endswith(".failed"):
+                print(f"the ASGI app sent {message['type']}: {message.get('message', '')}", file=sys.stderr)
+        self._outbox.clear()
+        if self._error:
+            traceback.print_exception(self._error)
+            self._error = None
+
 
 class Server:
     """The HTTP handler of an app."""
@@ -92,6 +113,9 @@ class Server:
         self._app, self._loop = app, asyncio.new_event_loop()
         self._state: dict[str, Any] = {}
         self._lifespan: _Call | None = None
+        self._thread = threading.get_ident()
+        self._others: dict[int, Server] = {}
+        """A test node runs concurrent requests in threads. Each gets a loop and a lifespan, like an instance on a real node."""
 
     def _start(self) -> _Call:
         scope = {"type": "lifespan", "asgi": {"version": "3.0", "spec_version": "2.0"}, "state": self._state}
@@ -99,16 +123,32 @@ class Server:
         try:
             message = call.next_message()
         except Exception:
-            return call  # By the ASGI specification, this means that the app has no lifespan.
+            # By the ASGI specification the app goes on without a lifespan. One that has none refuses before it receives.
+            if call.has_received:
+                traceback.print_exc()
+            return call
         if message and message["type"] == "lifespan.startup.failed":
             call.finish()
             raise RuntimeError(f"the ASGI app failed to start: {message.get('message', '')}")
+        call.resume()
         return call
 
     def __call__(self, request: Request) -> Response:
+        thread = threading.get_ident()
+        if thread != self._thread:
+            if thread not in self._others:
+                self._others[thread] = Server(self._app)
+            return self._others[thread](request)
         body = {"type": "http.request", "body": bytes(request.body), "more_body": False}
-        self._lifespan = self._lifespan or self._start()
+        lifespan = self._lifespan = self._lifespan or self._start()
         call = _Call(self._loop, self._app, self._scope(request), body)
+
+        def finish() -> None:
+            try:
+                call.finish()
+            finally:
+                lifespan.log_failure()
+
         try:
             start = call.expect("http.response.start")
             headers = by_name((name.decode("latin-1"), value.decode("latin-1")) for name, value in start.get("headers", ()))
@@ -116,21 +156,22 @@ class Server:
             first = b"" if headers.get("content-type", [""])[0].startswith("text/event-stream") else call.next_chunk()
             response = Response(first if call.is_complete else call.chunks(first), start["status"], headers)
         except BaseException:
-            call.finish()
+            finish()
             raise
         if response.status >= 500 and call.is_complete:
             # Frameworks send their error page first and raise afterwards. The log needs the error before the response.
             _host.turn.rollback()
             try:
-                call.finish()
+                finish()
             except HttpError:
                 raise
             except Exception:
                 traceback.print_exc()
-        response._on_close = call.finish
+        response._on_close = finish
         return response
 
     def _scope(self, request: Request) -> Message:
+        client = _host.info.client_address()
         return {
             "type": "http",
             "asgi": {"version": "3.0", "spec_version": "2.4"},
@@ -139,10 +180,10 @@ class Server:
             "scheme": request.scheme,
             "path": unquote(request.path),
             "raw_path": request.path.encode(),
-            "query_string": request.query_string.encode(),
+            "query_string": quote(request.query_string, safe=punctuation).encode(),
             "root_path": "",
             "headers": [(name.lower().encode("latin-1"), value.encode("latin-1")) for name, value in request.headers],
-            "client": None,
+            "client": (client, 0) if client else None,
             "server": request._server(),
             "state": dict(self._state),
         }

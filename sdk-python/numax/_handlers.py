@@ -15,6 +15,9 @@ from numax import _frozen, _host, events
 module: Any = None
 """The module whose functions are called; the engine sets it."""
 
+after_call: list[Callable[[], None]] = []
+"""Functions that log the errors which a call has left behind. The instance may end after any call, without a garbage collection."""
+
 
 @cache
 def settle() -> None:
@@ -28,6 +31,11 @@ def settle() -> None:
         os.environ[name] = value
 
 
+def end_call() -> None:
+    for report in after_call:
+        report()
+
+
 def _tell(f: Callable[..., Any], *args: Any) -> None:
     """An exception is the error of a result; the host takes back what the turn wrote."""
     try:
@@ -38,6 +46,8 @@ def _tell(f: Callable[..., Any], *args: Any) -> None:
         # Half of a surrogate pair would end the instance at the border, and hide why.
         said = f"{type(error).__name__}: {error}".encode(errors="backslashreplace").decode()
         raise _host.Err(said) from None
+    finally:
+        end_call()
 
 
 class Run:
@@ -51,6 +61,8 @@ class Run:
         except Exception:
             traceback.print_exc()
             raise _host.Err(None) from None
+        finally:
+            end_call()
 
 
 class Lifecycle:

@@ -11,34 +11,15 @@ from itertools import accumulate
 from types import SimpleNamespace
 from typing import Any, NoReturn
 
+from numax._limits import DOT, MAX_NAME, MAX_VALUE, OPERATION, TOTALS, Turn, case, fit, refuse, size
+from numax._limits import Err as Err
 from numax._node import Memory, peer
 
-MAX_NAME, MAX_VALUE, MAX_PAGE, MAX_OPERATIONS, MAX_BYTES = 8 << 10, 1 << 20, 10_000, 10_000, 4 << 20
+MAX_PAGE, MAX_TOPIC, MAX_PAYLOAD, MAX_LIVE_NAMES = 10_000, 255, 64 << 10, 100
 
 
-@dataclass
-class Err(Exception):
-    """The error of a result, as componentize-py raises it."""
-
-    value: Any
-
-
-def case(name: str) -> Any:
-    """A case of a variant, as componentize-py has it: a class of this name, with `value` if there is one."""
-    return type(name, (SimpleNamespace,), {})
-
-
-def refuse(why: str, code: str = "Invalid") -> NoReturn:
-    raise Err(case(f"Error_{code}")(value=why))
-
-
-def size(x: Any) -> int:
-    return len(x.encode()) if isinstance(x, str) else len(x) if isinstance(x, bytes) else 0
-
-
-def fit(what: str, x: Any, most: int) -> None:
-    if size(x) > most:
-        refuse(f"{what} has at most {most} bytes")
+def open_turn() -> Turn:
+    return Memory.here.scheduler.task.turn
 
 
 def check(family: str, key: str, entry: str = "") -> None:
@@ -55,12 +36,14 @@ def write(family: str, key: str, entry: str, x: Any, default: bool = False) -> N
     """Writes within the turn's limits, to which only the last write of an entry counts."""
     check(family, key, entry)
     fit("a value", x, MAX_VALUE)
-    node, slot, own = Memory.here, (family, key, entry), size(key + entry) + size(x)
-    total = node.bytes - node.sizes.get(slot, 0) + own
-    if total > MAX_BYTES or (len(node.sizes) == MAX_OPERATIONS and slot not in node.sizes):
-        refuse("batch too large: write the rest in another turn")
-    node.sizes[slot], node.bytes = own, total
-    node.write(family, key, entry, x, default)
+    slot, old = (family, key, entry), Memory.here.read(family, key, entry)
+    if family.endswith("counters"):
+        open_turn().charge((family, key, ""), OPERATION + DOT + TOTALS + size(key))
+    elif family == "local":
+        open_turn().charge(slot, OPERATION + size(key) + size(x))
+    elif x is not None or not open_turn().forget(slot):
+        open_turn().charge(slot, OPERATION + (0 if default else DOT) + size(key + entry) + size(x), None if old is None else size(old))
+    Memory.here.write(family, key, entry, x, default)
 
 
 def select(names: list[str], within: Any, stands: Any = str) -> list[str]:
@@ -159,13 +142,13 @@ def singles(of: Fields) -> Any:
 
 
 def tallies(of: Fields, least: int, most: int) -> Any:
-    """A counter has an entry for what each node added, and one for what it took away."""
+    """A counter has an entry for what each node added, and one for what it took away. Concurrent tasks have their own."""
 
     def get(key: str) -> Any:
         return min(max(sum(of.get_many(key, of.names(key))), least), most)
 
     def add(key: str, by: int) -> None:
-        entry = ("-" if by < 0 else "+") + Memory.here.id
+        entry = f"{'-' if by < 0 else '+'}{Memory.here.id} {Memory.here.scheduler.task.number}"
         total = (of.get(key, entry) or 0) + by
         if abs(total) >= 2**64:
             refuse("a node counts up to 2**64-1")
@@ -231,9 +214,16 @@ def text(key: str, part: str) -> str:
     return "".join(characters.get_many(key, [f"{at} {part}" for at in positions(key).get(part, [])]))
 
 
+def hold(key: str) -> None:
+    """A turn holds a document from its first edit."""
+    check("docs", key)
+    Memory.here.scheduler.lock(("document", key))
+
+
 def splice(key: str, part: str, start: int, end: int, chunk: str) -> None:
     taken = ["", *positions(key).get(part, []), ""]
-    fit("an edit", chunk, MAX_VALUE)
+    if chunk or start < end:
+        open_turn().edit(key, size(chunk))
     for at in taken[start + 1 : end + 1]:
         Memory.here.write("docs", key, f"{at} {part}", None)
     at = taken[start]
@@ -244,6 +234,7 @@ def splice(key: str, part: str, start: int, end: int, chunk: str) -> None:
 
 def edit(key: str, part: str, index: int, length: int, chunk: str = "") -> None:
     """Splices by UTF-16 units."""
+    hold(key)
     ends = [0, *accumulate(1 if character <= "\uffff" else 2 for character in text(key, part))]
     if index not in ends or index + length not in ends:
         refuse("an index is not between two characters of the text")
@@ -251,6 +242,7 @@ def edit(key: str, part: str, index: int, length: int, chunk: str = "") -> None:
 
 
 def set_text(key: str, part: str, new: str) -> None:
+    hold(key)
     old = text(key, part)
     head = len(os.path.commonprefix([old, new]))
     tail = len(os.path.commonprefix([old[head:][::-1], new[head:][::-1]]))
@@ -258,6 +250,7 @@ def set_text(key: str, part: str, new: str) -> None:
 
 
 def clear_texts(key: str) -> None:
+    hold(key)
     for part in positions(key):
         set_text(key, part, "")
 
@@ -266,20 +259,31 @@ def no_yjs(*_: Any) -> NoReturn:
     refuse("a node in memory has no Yjs updates; test with numax run", "Unavailable")
 
 
-def follow(family: str, keys: str, *_: Any) -> None:
+def follow(call: str, family: str, keys: str, entry: str | None = None) -> None:
     check(family, keys)
-    if not Memory.here.serving:
-        refuse("no request is being served")
+    named = Memory.here.scheduler.task.live
+    if named is None:
+        refuse("live calls work only in a GET request, before its response begins")
+    if call != "edit":
+        if len(named | {(call, family, keys, entry)}) > MAX_LIVE_NAMES:
+            refuse(f"a connection can name {MAX_LIVE_NAMES} keys and topics; use a pattern")
+        named.add((call, family, keys, entry))
 
 
 def publish(topic: str, payload: bytes) -> None:
-    fit("a payload", payload, 64 << 10)
-    write("messaging", topic, "", payload)
+    check("messaging", topic)
+    fit("a topic", topic, MAX_TOPIC)
+    if "" in topic.split(".") or re.search(r"[*>\s\x00-\x1f\x7f-\x9f]", topic):
+        refuse(f"the topic {topic!r} has an empty segment, a space or a wildcard")
+    fit("a payload", payload, MAX_PAYLOAD)
+    open_turn().publish(len(payload))
+    Memory.here.write("messaging", topic, "", payload)
 
 
 def salted(password: str, salt: str = "") -> str:
     """Differs each time like the host's hashes, and protects nothing."""
     fit("a password", password, 4096)
+    Memory.here.scheduler.pause()
     return f"$test${salt or os.urandom(8).hex()}${password.encode().hex()}"
 
 
@@ -287,9 +291,21 @@ def verify(password: str, hash: str) -> bool:
     return salted(password, hash.split("$")[2]) == hash if hash.startswith("$test$") else refuse("this is no hash of a node in memory")
 
 
-def send(*_: Any) -> Any:
-    turn.commit()
-    refuse("a node in memory has no network; patch the module's `fetch` with unittest.mock", "Unavailable")
+def send(url: str, method: str, headers: list[tuple[str, bytes]], body: bytes, _timeout: float) -> Any:
+    node = Memory.here
+    node.scheduler.wait()
+    if node.fetch is None:
+        refuse("a node in memory has no network; pass `fetch` to the Node", "Unavailable")
+    return node.fetch(url, method, headers, body)
+
+
+def lock_here(name: str) -> None:
+    fit("a name", name, MAX_NAME)
+    Memory.here.scheduler.lock(("lock", name))
+
+
+def next_id() -> str:
+    return Memory.here.ids.next(Memory.here.time())
 
 
 common = SimpleNamespace(Range=SimpleNamespace)
@@ -301,13 +317,20 @@ docs = SimpleNamespace(
     insert=lambda key, part, index, chunk: edit(key, part, index, 0, chunk),
     json=lambda key: json.dumps({part: [{"insert": text(key, part)}] for part in sorted(positions(key))}),
 )
-turn = SimpleNamespace(lock_here=lambda name: None, commit=lambda: Memory.here.commit(), rollback=lambda: Memory.here.rollback())
-"""One call at a time runs on nodes in memory, so a lock is always free."""
+turn = SimpleNamespace(
+    lock_here=lock_here, usage=lambda: open_turn().usage(),
+    commit=lambda: Memory.here.scheduler.commit(), rollback=lambda: Memory.here.scheduler.rollback(),
+)
 timers = changes = SimpleNamespace()
 """A test calls what was registered by itself."""
 messaging = SimpleNamespace(publish=publish)
-live = SimpleNamespace(follow=follow, recheck=follow, edit=lambda *a: follow("docs", *a), listen=lambda *a: follow("messaging", *a))
-info = SimpleNamespace(name=lambda: "test", grants=lambda: [], node=lambda: Memory.here.id)
+live = SimpleNamespace(
+    follow=lambda family, keys, _news: follow("follow", family, keys), recheck=lambda *a: follow("recheck", *a),
+    edit=lambda key, *_: follow("edit", "docs", key), listen=lambda topics, _send: follow("listen", "messaging", topics),
+)
+info = SimpleNamespace(
+    name=lambda: "test", grants=lambda: [], node=lambda: Memory.here.id, client_address=lambda: Memory.here.scheduler.task.client
+)
 cluster = SimpleNamespace(peers=lambda: [peer(node.id, "alive") for node in Memory.here.linked])
 environment = SimpleNamespace(get_environment=lambda: list(os.environ.items()))
 passwords = SimpleNamespace(hash=salted, verify=verify)

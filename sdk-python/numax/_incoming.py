@@ -13,13 +13,10 @@ from wit_world.imports import http_types as _types
 
 from numax import _handlers, _host
 from numax.errors import HttpError
-from numax.http import Request, Response, encode_headers, respond
+from numax.http import SMALL, Request, Response, encode_headers, respond
 
 READ = 65536
 """Bytes of a body read at a time."""
-
-SMALL = 1 << 20
-"""A body of up to this size is read before the handler runs: reading it there would end the handler's turn."""
 
 METHODS = {getattr(_types, f"Method_{name}"): name.upper() for name in "Get Head Post Put Delete Connect Options Trace Patch".split()}
 
@@ -30,7 +27,10 @@ class IncomingHandler:
     def handle(self, request: Any, response_out: Any) -> None:
         """Answers one request."""
         _handlers.settle()
-        serve(_handlers.module.http, request, response_out)
+        try:
+            serve(_handlers.module.http, request, response_out)
+        finally:
+            _handlers.end_call()
 
 
 def serve(handler: Callable[[Request], Any], request: Any, response_out: Any) -> None:

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import count
 from types import SimpleNamespace
 from typing import Any, ClassVar
+
+from numax._ids import Ids
+from numax._scheduler import Scheduler
 
 PRIVATE = ("local", "messaging")
 """What stands in the log and is not replicated."""
@@ -40,21 +44,36 @@ class Memory:
         self.rows: dict[tuple[str, str], dict[str, list[Write]]] = {}
         self.denied: set[str] = set()
         self.linked: list[Any] = []
-        self.serving = False
+        self.scheduler, self.ids = Scheduler(self), Ids()
+        self.fetch: Callable[..., Any] | None = None
         self.now: float | None = None
         self.clock = 0.0
         self.told = 0
         self.commit()
 
-    def commit(self) -> None:
-        self.committed, self.bytes = len(self.log), 0
-        self.sizes: dict[tuple[str, str, str], int] = {}
-        """What the turn has written, by family, key and entry."""
+    def time(self) -> float:
+        return time.time() if self.now is None else self.now
 
-    def rollback(self) -> None:
-        kept, self.log, self.rows = self.log[: self.committed], [], {}
-        self.merge(kept)
-        self.commit()
+    def commit(self) -> None:
+        self.committed = len(self.log)
+
+    def suspend(self) -> list[Write]:
+        """Takes the uncommitted writes out of the log and the index."""
+        writes, self.log[self.committed :] = self.log[self.committed :], []
+        for write in reversed(writes):
+            row = self.rows[write.family, write.key]
+            row.pop(write.entry, None)
+            if write.replaces:
+                row[write.entry] = write.replaces
+        return writes
+
+    def resume(self, writes: list[Write]) -> None:
+        """Repeats suspended writes on top of what other turns have committed since."""
+        Memory.here = self
+        for write in writes:
+            default = write.rank[0] == -1
+            if not default or write.entry not in self.row(write.family, write.key):
+                self.write(write.family, write.key, write.entry, write.value, default)
 
     def apply(self, write: Write) -> None:
         self.log.append(write)
@@ -70,6 +89,7 @@ class Memory:
         for write in writes:
             if write not in seen:
                 self.apply(write)
+        self.commit()
 
     def row(self, family: str, key: str) -> dict[str, list[Write]]:
         return self.rows.get((family, key), {})
@@ -79,7 +99,7 @@ class Memory:
         return writes[-1].value if writes else None
 
     def write(self, family: str, key: str, entry: str, value: Any, default: bool = False) -> None:
-        when = -1 if default else max(self.clock, time.time() if self.now is None else self.now)
+        when = -1 if default else max(self.clock, self.time())
         self.apply(Write(family, key, entry, value, self.id, (when, next(_numbers)), self.row(family, key).get(entry, [])))
 
     def position(self, low: str, high: str) -> str:

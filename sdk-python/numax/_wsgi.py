@@ -8,8 +8,9 @@ import sys
 from collections.abc import Callable, Iterator
 from itertools import chain
 from typing import Any
-from urllib.parse import unquote
+from urllib.parse import unquote_to_bytes
 
+from numax import _host
 from numax.http import Request, Response, by_name
 
 
@@ -69,10 +70,13 @@ def _environ(request: Request) -> dict[str, Any]:
             headers[key] = headers[key] + ("; " if key == "HTTP_COOKIE" else ", ") + value if key in headers else value
     headers.pop("HTTP_CONTENT_LENGTH", None)
     name, port = request._server()
+    # PEP 3333 passes bytes as Latin-1 strings.
+    path, query = unquote_to_bytes(request.path).decode("latin-1"), request.query_string.encode().decode("latin-1")
+    client = _host.info.client_address()
     return {
         "CONTENT_TYPE": headers.pop("HTTP_CONTENT_TYPE", ""), "CONTENT_LENGTH": str(len(request.body)),
         **headers, "HTTP_HOST": request.host, "SERVER_NAME": name, "SERVER_PORT": str(port), "SERVER_PROTOCOL": "HTTP/1.1",
-        "REQUEST_METHOD": request.method, "SCRIPT_NAME": "", "PATH_INFO": unquote(request.path, "latin-1"),
-        "QUERY_STRING": request.query_string, "wsgi.url_scheme": request.scheme, "wsgi.input": io.BytesIO(request.body),
+        "REQUEST_METHOD": request.method, "SCRIPT_NAME": "", "PATH_INFO": path, **({"REMOTE_ADDR": client} if client else {}),
+        "QUERY_STRING": query, "wsgi.url_scheme": request.scheme, "wsgi.input": io.BytesIO(request.body),
         "wsgi.version": (1, 0), "wsgi.errors": sys.stderr, "wsgi.multithread": False, "wsgi.multiprocess": True, "wsgi.run_once": False,
     }

@@ -19,7 +19,7 @@ class HttpError(Exception):
 
 
 class NumaxError(HttpError):
-    """A call was refused. Not caught, it is answered with `status`."""
+    """A call was refused. If a handler does not catch it, it is logged and answered with `status`."""
 
     code = ""
     """"denied", "invalid", "quota" or "unavailable": who can help is the operator, the caller, time, or the node."""

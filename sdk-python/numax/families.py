@@ -9,8 +9,9 @@ writes at most 10,000 operations and 4 MiB. Every `str` is Unicode text: half of
 Errors: an argument of a wrong type is a `TypeError`, everything else a `NumaxError`. Reading fails with `Denied`, `Invalid` and
 `Unavailable`, writing with `Quota` as well. A call that failed has changed nothing, and what the turn wrote before it stays.
 
-Listings take a range, in byte order: what `prefix`, `after` and `before` all allow, from the end if `backwards`, at most `limit`
-if it is not 0. They are fetched as one goes: what changes behind the place reached is not seen, what changes after it is.
+Listings take a range, in byte order: what `prefix`, `after` and `before` all allow, from the end if `backwards`, at most `limit`.
+A `limit` of 0 means no limit. Listings are fetched as one goes: what changes behind the place reached is not seen, what changes
+after it is.
 """
 
 from __future__ import annotations

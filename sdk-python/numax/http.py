@@ -12,11 +12,14 @@ from urllib.parse import parse_qsl, unquote
 from numax import _host
 from numax._multipart import text_fields
 from numax._values import Data, Value, data, dumps, text
-from numax.errors import Denied, HttpError, Invalid, call
+from numax.errors import Denied, HttpError, Invalid, NumaxError, call
 
 T = TypeVar("T")
 Body: TypeAlias = bytes | str | Iterable[bytes | str]
 """The body of a response; an iterable is sent part by part."""
+
+SMALL = 1 << 20
+"""A body of up to this size is read before the handler runs: reading it there would end the handler's turn."""
 
 
 def _truth(word: str) -> bool:
@@ -241,19 +244,23 @@ def fetch(
     return call(_host.send, text(url, "a URL"), text(method, "a method"), head, data(body, "the body"), timeout)
 
 
+def to_response(answer: Any) -> Response:
+    """Converts what a handler returns."""
+    if answer is None:
+        return Response(status=204)
+    if isinstance(answer, tuple):
+        headers_only = len(answer) == 2 and isinstance(answer[1], Mapping)
+        return Response(answer[0], headers=answer[1]) if headers_only else Response(*answer)
+    return answer if isinstance(answer, Response) else Response(answer)
+
+
 def respond(handler: Callable[[Request], Any], make: Callable[[], Request]) -> Response:
     """What a handler answers. The host takes back what a turn wrote that answers 500 or more."""
     try:
-        answer = handler(make())
-        if answer is None:
-            return Response(status=204)
-        if isinstance(answer, tuple):
-            headers_only = len(answer) == 2 and isinstance(answer[1], Mapping)
-            return Response(answer[0], headers=answer[1]) if headers_only else Response(*answer)
-        return answer if isinstance(answer, Response) else Response(answer)
+        return to_response(handler(make()))
     except HttpError as error:
         _host.turn.rollback()
-        if error.status >= 500 or isinstance(error, Denied):
+        if error.status >= 500 or isinstance(error, NumaxError):
             traceback.print_exc()
         return Response("denied\n" if isinstance(error, Denied) else f"{error}\n", error.status)
     except (Exception, SystemExit):

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import time
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from types import SimpleNamespace
@@ -11,13 +9,13 @@ from typing import Any, TypeVar
 
 from numax import _host
 from numax._values import Data, data, text
-from numax.errors import Denied, Invalid, call
+from numax.errors import Invalid, call
 from numax.families import Doc, Named
 
 T = TypeVar("T")
 
 IN_TURN = 1000
-"""Items a turn takes: a tenth of the host's limit leaves room for ten writes for each."""
+"""The most items that `in_turns` puts into one turn."""
 
 
 class turn:  # noqa: N801
@@ -26,7 +24,7 @@ class turn:  # noqa: N801
     @staticmethod
     def lock_here(name: str) -> None:
         """Holds the lock of this name until the turn ends: who reads, decides and writes takes it first. Other nodes are not asked.
-        `Unavailable` after 10 s, and when two wait for each other."""
+        `Unavailable` after 10 s, and when two wait for each other. A turn holds at most 100 locks; one more is `Invalid`."""
         call(_host.turn.lock_here, text(name, "the name of a lock"))
 
     @staticmethod
@@ -39,10 +37,18 @@ class turn:  # noqa: N801
         """Takes back what the turn has written and published, and goes on."""
         _host.turn.rollback()
 
+    @staticmethod
+    def usage() -> int:
+        """How much the turn has used of its closest limit, in percent: operations, bytes, locks, messages or document edits."""
+        return int(_host.turn.usage())
+
 
 def in_turns(items: Iterable[T]) -> Iterator[T]:
-    """The items, with a commit after every 1,000: for work that is more than one turn holds."""
+    """The items, for work that is too large for one turn. It commits before an item if the turn has used half of any limit, and
+    after every 1,000 items. So one item may use up to half of each limit. A commit releases the turn's locks."""
     for number, item in enumerate(items, 1):
+        if turn.usage() >= 50:
+            turn.commit()
         yield item
         if number % IN_TURN == 0:
             turn.commit()
@@ -103,9 +109,11 @@ def peers() -> list[Peer]:
 
 
 info = SimpleNamespace(
-    name=lambda: _host.info.name(), grants=lambda: _host.info.grants(), node=lambda: call(_host.info.node)
+    name=lambda: _host.info.name(), grants=lambda: _host.info.grants(), node=lambda: call(_host.info.node),
+    client_address=lambda: _host.info.client_address(),
 )
-"""About this module and its node: `info.name()`, `info.grants()`, `info.node()`."""
+"""About this module and its node: `info.name()`, `info.grants()`, `info.node()`. `info.client_address()` is the IP address of the
+request's client, as the node or its trusted proxy saw it, and None outside a request."""
 
 
 class passwords:  # noqa: N801
@@ -123,11 +131,7 @@ class passwords:  # noqa: N801
 
 
 def id(at: float | None = None) -> str:
-    """An id that sorts by time; with a time in seconds, the bound of a range: ids made since then come after it.
-    A new one needs `random` and `time` in the policy."""
-    now = time.time() if at is None else at
-    if at is None and not now:
-        # The clock of a module that may not read it stands still: its ids would not sort, and be stored like that for good.
-        raise Denied("time = true")
-    milliseconds = f"{int(now * 1000):012x}"
-    return milliseconds + os.urandom(10).hex() if at is None else milliseconds
+    """A new id. Ids sort by time, and each is greater than the earlier ones of its instance. It needs `random` and `time` in the policy.
+
+    With a time in seconds, it is the bound of a range: ids made since then come after it."""
+    return _host.next_id() if at is None else f"{int(at * 1000):012x}"

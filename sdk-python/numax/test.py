@@ -3,45 +3,53 @@ test names itself, such as `Counter("a")`, are those of the node that was made o
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import threading
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from typing import Any, TypeVar
+from urllib.parse import urlsplit
 
 from numax import events
+from numax._ids import Ids
 from numax._node import PRIVATE, Memory, peer
+from numax._patches import patched
 from numax._values import Data, Value, data
-from numax.http import Request, Response, respond
+from numax.http import SMALL, Repeated, Request, Response, by_name, respond, to_response
 
 T = TypeVar("T")
 
 
 class Node:
-    """An empty node that runs this module: `Node(app)`, after `import app`."""
+    """An empty node that runs this module: `Node(app)`, after `import app`.
 
-    def __init__(self, module: Any) -> None:
-        self._module, self._memory = module, Memory()
+    `env` has the settings, which are added to `os.environ` while the node runs a call. `fetch` stands for other servers: it gets
+    each request of `numax.fetch`, and returns what a handler returns. `max_body` is the node's `http.max_body` in bytes.
+    """
+
+    def __init__(
+        self, module: Any, *, env: Mapping[str, str] | None = None, fetch: Callable[[Request], Any] | None = None, max_body: int = 16 << 20
+    ) -> None:
+        self._module, self._memory, self._env, self._max_body = module, Memory(), dict(env or {}), max_body
+        self._scheduler = self._memory.scheduler
+        self._memory.fetch = fetch and partial(self._fetch, fetch)
         self.id = self._memory.id
         """The node's id, as changes and messages name it."""
         self._handle(getattr(module, "init", lambda: None))
 
     def http(self, method: str, target: str, body: Data = b"", headers: Mapping[str, str] | None = None) -> Response:
         """The module's answer to a request."""
+        content = data(body, "the body")
+        if len(content) > self._max_body:
+            return Response("the request's body is too large\n", 413)
+        return self.turn(lambda: self._serve(Request(method, target, (headers or {}).items(), self._chunks(content))))
 
-        def call() -> Response:
-            self._memory.serving = True
-            request = Request(method, target, (headers or {}).items(), [data(body, "the body")])
-            response = respond(self._module.http, lambda: request)
-            self._memory.serving = False
-            if response.status >= 500:
-                self._memory.rollback()
-            self._memory.commit()
-            try:
-                response.body = b"".join(response.parts())
-            finally:
-                response._close()
-            return response
+    def concurrently(self, count: int, f: Callable[[int], T]) -> list[T]:
+        """Calls `f(0)` to `f(count - 1)` concurrently, and returns their results: `node.concurrently(3, lambda _: node.http(…))`.
 
-        return self.turn(call)
+        Each request has its own turns and locks. They are interleaved in a fixed order that exposes races. Watchers, subscribers
+        and linked nodes get the writes when all calls have returned.
+        """
+        return self.turn(lambda: self._scheduler.run(count, f))
 
     def tick(self) -> None:
         """Calls every function that the clock calls, once."""
@@ -65,7 +73,12 @@ class Node:
         self._memory.denied.update(families)
 
     def at(self, time: float) -> None:
-        """Sets the node's clock, in seconds since 1970, which decides which of concurrent writes is the later one."""
+        """Stops the node's clock at this time, in seconds since 1970. Only a sleep of the module advances it.
+
+        The module reads this clock through `time`, `datetime` and `numax.id()`. It also decides which of two concurrent writes wins.
+        """
+        if time < self._memory.time():
+            self._memory.ids = Ids()
         self._memory.now = time
 
     def sync(self, other: Node) -> None:
@@ -84,6 +97,45 @@ class Node:
                 one._memory.linked.remove(two)
                 one._handle(events.peer, peer(two.id, "dead"))
 
+    def _serve(self, request: Request) -> Response:
+        task = self._scheduler.task
+        task.client, task.live = "127.0.0.1", set() if request.method == "GET" else None
+        try:
+            response = respond(self._module.http, lambda: request)
+            task.live = None
+            if response.status >= 500:
+                self._scheduler.rollback()
+            self._scheduler.commit()
+            parts = []
+            try:
+                for part in response.parts():
+                    self._scheduler.commit()
+                    parts.append(part)
+            finally:
+                response._close()
+            response.body = b"".join(parts)
+            return response
+        finally:
+            task.client = task.live = None
+
+    def _chunks(self, body: bytes) -> Iterator[bytes]:
+        yield body[:SMALL]
+        if len(body) > SMALL:
+            self._scheduler.wait()
+            yield body[SMALL:]
+
+    def _fetch(self, server: Callable[[Request], Any], url: str, method: str, headers: list[tuple[str, bytes]], body: bytes) -> Response:
+        parts = urlsplit(url)
+        target = (parts.path or "/") + (parts.query and f"?{parts.query}")
+        request = Request(method, target, [(name, value.decode("latin-1")) for name, value in headers], [body])
+        request.scheme, request.host = parts.scheme, parts.netloc
+        try:
+            response = to_response(server(request))
+        finally:
+            Memory.here = self._memory  # The server may be another node.
+        lines = by_name((name, line) for name in set(map(str.lower, response.headers)) for line in response.header_values(name))
+        return Response(b"".join(response.parts()), response.status, {name: Repeated.of(values) for name, values in lines.items()})
+
     def _handle(self, f: Callable[..., Any], *args: Any) -> None:
         """A call of the long-lived instance, which does not hear of what it writes."""
         self._turn(partial(f, *args), heard=False)
@@ -94,13 +146,18 @@ class Node:
     def _turn(self, f: Callable[[], T], heard: bool) -> T:
         """Runs `f`, and then what hears of its doings."""
         memory = Memory.here = self._memory
-        memory.commit()
+        if not self._scheduler.is_concurrent:
+            self._scheduler.task.thread = threading.get_ident()
+            self._scheduler.commit()
         try:
-            result = f()
+            with patched(memory, self._module, self._env):
+                result = f()
         except BaseException:
-            memory.rollback()
+            self._scheduler.abort()
             raise
-        memory.commit()
+        self._scheduler.commit()
+        if self._scheduler.is_concurrent:
+            return result
         news, memory.told = memory.log[memory.told :], len(memory.log)
         if news and heard:
             self._handle(events.change, memory.changes(news))

@@ -9,12 +9,35 @@ import numax.test
 START = {"type": "http.response.start", "status": 200}
 
 
-def get(handler):
+def get(handler, target="/"):
     with contextlib.redirect_stderr(io.StringIO()) as log:
-        return numax.test.Node(SimpleNamespace(http=handler)).http("GET", "/"), log.getvalue()
+        return numax.test.Node(SimpleNamespace(http=handler)).http("GET", target), log.getvalue()
+
+
+class Errors(unittest.TestCase):
+    def test_a_refused_call_is_logged_with_its_stack(self):
+        def handler(_):
+            numax.Register("r").set(bytes(2 << 20))
+
+        response, log = get(handler)
+        self.assertEqual(response.status, 400)
+        self.assertRegex(log, r"(?s)in handler.*Invalid: invalid: a value")
+
+    def test_a_deliberate_refusal_is_not_logged(self):
+        def handler(_):
+            raise numax.HttpError(404)
+
+        self.assertEqual(get(handler)[1], "")
 
 
 class Wsgi(unittest.TestCase):
+    def test_the_environment_has_the_client_and_the_bytes_of_the_target(self):
+        def app(environ, start_response):
+            start_response("200 OK", [])
+            return [" ".join(environ[name] for name in ("REMOTE_ADDR", "PATH_INFO", "QUERY_STRING")).encode("latin-1")]
+
+        self.assertEqual(get(numax.wsgi(app), "/é/%C3%A9?q=€%20")[0].text(), "127.0.0.1 /é/é q=€%20")
+
     def test_a_generator_is_read_on_demand_and_closed(self):
         events = []
 
@@ -55,6 +78,32 @@ class Asgi(unittest.TestCase):
 
         for adapter in (numax.asgi, numax.wsgi):
             self.assertEqual(get(self.serve(app, adapter))[0].text(), "tea")
+
+    def test_the_scope_has_the_client_and_the_target(self):
+        scopes = []
+
+        async def app(scope, receive, send):
+            scopes.append([scope[name] for name in ("client", "path", "raw_path", "query_string")])
+            await send(START)
+            await send({"type": "http.response.body"})
+
+        self.assertEqual(get(self.serve(app), "/é/%C3%A9?q=€%20&a[]=+")[1], "")
+        self.assertEqual(scopes, [[("127.0.0.1", 0), "/é/é", "/é/%C3%A9".encode(), b"q=%E2%82%AC%20&a[]=+"]])
+
+    def test_a_lifespan_that_crashes_is_logged(self):
+        for starts in (False, True):
+
+            async def app(scope, receive, send, starts=starts):
+                await receive()
+                if scope["type"] == "lifespan":
+                    if starts:
+                        await send({"type": "lifespan.startup.complete"})
+                    raise ValueError("no kettle")
+                await send(START)
+                await send({"type": "http.response.body"})
+
+            response, log = get(self.serve(app))
+            self.assertEqual((response.status, log.count("ValueError: no kettle")), (200, 1))
 
     def test_an_abandoned_stream_is_cancelled(self):
         events = []

@@ -9,6 +9,7 @@ import json
 import os
 import shutil
 import sys
+import time
 import traceback
 import weakref
 from pathlib import Path
@@ -37,10 +38,23 @@ vars(host).update(INTERFACES, Err=Err, common=common, environment=environment)
 from numax import _frozen, _handlers  # noqa: E402
 from numax._guest import archive, exchange, files, handles, imports, rehearsal, tree, warm  # noqa: E402
 from numax._handlers import ChangeHandler, Lifecycle, MessageHandler, PeerHandler, Run, TickHandler  # noqa: E402, F401
+from numax._ids import Ids  # noqa: E402
 from numax._incoming import IncomingHandler  # noqa: E402, F401
 from numax._outgoing import send  # noqa: E402
+from numax.errors import Denied  # noqa: E402
 
-vars(host).update(send=send)
+ids = Ids()
+
+
+def next_id() -> str:
+    now = time.time()
+    if not now:
+        # The clock of a module that may not read it stands still: its ids would not sort, and be stored like that for good.
+        raise Denied("time = true")
+    return ids.next(now)
+
+
+vars(host).update(send=send, next_id=next_id)
 
 # The standard library is inside componentize-py. It is copied out to be packed, with the SDK and its `ssl`.
 SOURCE = Path(__file__).parent
@@ -160,6 +174,7 @@ def load_module(module: dict[str, Any]) -> None:
     archives = mount(paths)
 
     real = {name: refuse(interface, TOP_LEVEL) for name, interface in INTERFACES.items()}
+    info.client_address = lambda: None  # The top level may call a WSGI or ASGI app.
     exchange.unavailable = TOP_LEVEL
     try:
         with _frozen.watch() as reads:

@@ -43,7 +43,7 @@ INTERFACES = {
     "timers": ["cron", "every"],
     "messaging": ["publish", "subscribe"],
     "cluster": ["peers"],
-    "info": ["info"],
+    "info": ["info", "wsgi", "asgi"],
     "passwords": ["passwords"],
     "outgoing-handler": ["fetch"],
 }

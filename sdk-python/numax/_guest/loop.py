@@ -3,12 +3,18 @@
 from __future__ import annotations
 
 import asyncio
-import contextvars
+import sys
 import time
-from collections.abc import Callable
+import traceback
+import weakref
 from typing import Any, NoReturn
 
 from wit_world.imports import monotonic_clock, poll
+
+from numax import _handlers, _inline
+
+_futures: weakref.WeakValueDictionary[int, asyncio.Future[Any]] = weakref.WeakValueDictionary()
+"""The tasks and futures that may still fail."""
 
 
 class _Selector:
@@ -60,13 +66,17 @@ class EventLoop(asyncio.BaseEventLoop):
     def _write_to_self(self) -> None:
         """No other thread exists that could wake the loop."""
 
-    def run_in_executor(self, executor: Any, func: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:  # type: ignore[override]
-        future = self.create_future()
-        try:
-            future.set_result(_outside_loop(func, *args))
-        except Exception as error:
-            future.set_exception(error)
+    def create_future(self) -> asyncio.Future[Any]:
+        future = super().create_future()
+        _futures[id(future)] = future
         return future
+
+    def create_task(self, *args: Any, **options: Any) -> asyncio.Task[Any]:
+        task = super().create_task(*args, **options)
+        _futures[id(task)] = task
+        return task
+
+    run_in_executor: Any = _inline.run_in_executor
 
     async def create_connection(self, *_args: Any, **_options: Any) -> NoReturn:
         raise NotImplementedError("asyncio has no sockets in numax. Use httpx.AsyncClient for HTTP, or a blocking socket")
@@ -74,18 +84,14 @@ class EventLoop(asyncio.BaseEventLoop):
     sock_connect = create_connection
 
 
-def _outside_loop(function: Callable[..., Any], *args: Any) -> Any:
-    """Calls a function as if in a worker thread, where no loop is running."""
-    loop, task = asyncio.get_running_loop(), asyncio.current_task()
-    if task:
-        asyncio._leave_task(loop, task)
-    asyncio._set_running_loop(None)
-    try:
-        return function(*args)
-    finally:
-        asyncio._set_running_loop(loop)
-        if task:
-            asyncio._enter_task(loop, task)
+def _log_failures() -> None:
+    """Logs the errors that nobody has retrieved. asyncio does that only when it collects their futures."""
+    for key, future in list(_futures.items()):
+        if future.done():
+            del _futures[key]
+            if future._log_traceback:
+                print(f"{type(future).__name__} exception was never retrieved", file=sys.stderr)
+                traceback.print_exception(future.exception())
 
 
 async def ready(pollable: Any) -> None:
@@ -101,11 +107,17 @@ async def ready(pollable: Any) -> None:
 
 def adapt_asyncio(module: Any) -> None:
     module.EventLoop = module.unix_events._DefaultEventLoopPolicy._loop_factory = EventLoop
+    gather = module.gather
+
+    def tracked_gather(*awaitables: Any, **options: Any) -> Any:
+        """The future of `gather` takes over the error of a task, and the loop does not create it."""
+        future = gather(*awaitables, **options)
+        _futures[id(future)] = future
+        return future
+
+    module.gather = tracked_gather
+    _handlers.after_call.append(_log_failures)
 
 
 def adapt_anyio(to_thread: Any) -> None:
-    async def run_sync(func: Callable[..., Any], *args: Any, **_options: Any) -> Any:
-        await asyncio.sleep(0)
-        return _outside_loop(contextvars.copy_context().run, func, *args)
-
-    to_thread.run_sync = run_sync
+    to_thread.run_sync = _inline.run_sync

@@ -1,6 +1,8 @@
 """The SDK's HTTP API, and the usual libraries. Each request gets a fresh instance."""
 
+import asyncio
 import collections
+import contextlib
 import dataclasses
 import datetime
 import email.message
@@ -77,6 +79,16 @@ def name(name):
     return name
 
 
+@site.get("/flask/client/<name>")
+def client(name):
+    return f"{flask.request.remote_addr} {name} {flask.request.args['q']}"
+
+
+@site.get("/flask/too-big")
+def too_big():
+    Map("cases:big")["value"] = bytes(2 << 20)
+
+
 @site.get("/flask/range")
 def part():
     return flask.send_file(io.BytesIO(b"0123456789"), download_name="grün.txt")
@@ -130,7 +142,40 @@ def keys():
     return f"{len(list(held))} {len(list(held.entries(prefix='é')))} {held.get('é') is not None}"
 
 
+def ids():
+    made = [numax.id() for _ in range(500)]
+    return made == sorted(set(made)) and {len(one) for one in made}
+
+
+def in_turns():
+    held = Map(f"cases:{numax.id()}")
+    for n in numax.in_turns(range(150)):
+        numax.turn.lock_here(str(n))
+    for n in numax.in_turns(range(900)):
+        for field in range(12):
+            held[f"{n} {field}"] = ""
+    return len(list(held.entries(limit=0)))
+
+
+def bytes_in_a_turn():
+    """The test nodes of the SDKs accept the same number of these writes."""
+    with contextlib.suppress(numax.Invalid):
+        for n in range(10_000):
+            Map("m")[f"{n:06}"] = bytes(1000)
+    numax.turn.rollback()
+    return n
+
+
+async def forget_a_task():
+    starlette_site.kept.append(asyncio.create_task(starlette_site.audit()))
+    await asyncio.sleep(0)
+
+
 VALUES = {
+    "ids": ids,
+    "in-turns": in_turns,
+    "bytes-in-a-turn": bytes_in_a_turn,
+    "forgotten-task": lambda: asyncio.run(forget_a_task()),
     "random": random.random,
     "uuid": uuid.uuid4,
     "secrets": secrets.token_hex,
@@ -207,6 +252,8 @@ def route(request):
 def http(request):
     if request.path == "/boom":
         raise ValueError("no more tea")
+    if request.path == "/flask/too-big":
+        return wsgi(request)
     if request.path.startswith("/asgi/"):
         return asgi(request)
     try:

@@ -17,6 +17,7 @@ from starlette.templating import Jinja2Templates
 
 templates = Jinja2Templates(directory="templates")
 orders = Counter("cases:orders")
+kept = []  # asyncio logs the error of a task only when nothing refers to the task.
 
 
 @asynccontextmanager
@@ -59,7 +60,23 @@ def order(request):
     raise HttpError(409, "sold out") if "polite" in request.query_params else ValueError("no more tea")
 
 
+async def client(request):
+    return PlainTextResponse(f"{request.client.host} {request.path_params['name']} {request.query_params['q']}")
+
+
+async def audit():
+    raise ValueError("audit failed")
+
+
+async def forget(request):
+    kept.append(asyncio.gather(audit()) if "gather" in request.query_params else asyncio.create_task(audit()))
+    return PlainTextResponse("ok")
+
+
 routes = [
+    Route("/client/{name}", client),
+    Route("/forget", forget),
+    Route("/failing-later", lambda request: PlainTextResponse("ok", background=BackgroundTask(audit))),
     Route("/echo/{name}", echo, methods=["POST"]),
     Route("/upload", upload, methods=["POST"]),
     Route("/drip", drip),
