@@ -10732,7 +10732,7 @@ pub mod numax {
             #[allow(unused_unsafe, clippy::all)]
             /// Waits until no other turn of this module on this node holds the lock of this name, and holds it until the turn ends: to
             /// read, decide and write with nobody in between. Other nodes are not asked. `unavailable` after 10 s, and when two wait for
-            /// each other.
+            /// each other. A turn holds at most 100 locks; one more is `invalid`.
             #[allow(async_fn_in_trait)]
             pub fn lock_here(name: &str) -> ::core::result::Result<(), Error> {
                 unsafe {
@@ -10893,6 +10893,26 @@ pub mod numax {
                         unreachable!()
                     }
                     wit_import0();
+                }
+            }
+            #[allow(unused_unsafe, clippy::all)]
+            /// How much the turn has used of the limit that it is closest to, in percent, rounded down. The limits are those on its writes,
+            /// their bytes, its locks and its messages. A loop can commit at 50 to stay within all of them.
+            #[allow(async_fn_in_trait)]
+            pub fn usage() -> u8 {
+                unsafe {
+                    #[cfg(target_arch = "wasm32")]
+                    #[link(wasm_import_module = "numax:runtime/turn@0.2.0")]
+                    unsafe extern "C" {
+                        #[link_name = "usage"]
+                        fn wit_import0() -> i32;
+                    }
+                    #[cfg(not(target_arch = "wasm32"))]
+                    unsafe extern "C" fn wit_import0() -> i32 {
+                        unreachable!()
+                    }
+                    let ret = wit_import0();
+                    ret as u8
                 }
             }
         }
@@ -12924,6 +12944,61 @@ pub mod numax {
                         _ => _rt::invalid_enum_discriminant(),
                     };
                     result20
+                }
+            }
+            #[allow(unused_unsafe, clippy::all)]
+            /// The IP address of the current request's client, or none outside a request. Behind a trusted proxy it is the address that
+            /// the proxy reports. A client cannot set it with a header.
+            #[allow(async_fn_in_trait)]
+            pub fn client_address() -> ::core::option::Option<_rt::String> {
+                unsafe {
+                    #[cfg_attr(target_pointer_width = "64", repr(align(8)))]
+                    #[cfg_attr(target_pointer_width = "32", repr(align(4)))]
+                    struct RetArea(
+                        [::core::mem::MaybeUninit<
+                            u8,
+                        >; 3 * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let mut ret_area = RetArea(
+                        [::core::mem::MaybeUninit::uninit(); 3
+                            * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                    #[cfg(target_arch = "wasm32")]
+                    #[link(wasm_import_module = "numax:runtime/info@0.2.0")]
+                    unsafe extern "C" {
+                        #[link_name = "client-address"]
+                        fn wit_import1(_: *mut u8);
+                    }
+                    #[cfg(not(target_arch = "wasm32"))]
+                    unsafe extern "C" fn wit_import1(_: *mut u8) {
+                        unreachable!()
+                    }
+                    wit_import1(ptr0);
+                    let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+                    let result6 = match l2 {
+                        0 => None,
+                        1 => {
+                            let e = {
+                                let l3 = *ptr0
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l4 = *ptr0
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len5 = l4;
+                                let bytes5 = _rt::Vec::from_raw_parts(
+                                    l3.cast(),
+                                    len5,
+                                    len5,
+                                );
+                                _rt::string_lift(bytes5)
+                            };
+                            Some(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                    };
+                    result6
                 }
             }
         }
@@ -22031,8 +22106,8 @@ mod _rt {
 )]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 10795] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xadS\x01A\x02\x01A>\x01\
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 10837] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xd7S\x01A\x02\x01A>\x01\
 B\x0a\x04\0\x08pollable\x03\x01\x01h\0\x01@\x01\x04self\x01\0\x7f\x04\0\x16[meth\
 od]pollable.ready\x01\x02\x01@\x01\x04self\x01\x01\0\x04\0\x16[method]pollable.b\
 lock\x01\x03\x01p\x01\x01py\x01@\x01\x02in\x04\0\x05\x04\0\x04poll\x01\x06\x03\0\
@@ -22232,36 +22307,37 @@ keys\x0d\0\x0f\x04\0\x08get-many\x01\x10\x01j\x01\x7f\x01\x01\x01@\x01\x03keys\0
 \x04\0\x03set\x01\x14\x01@\x01\x03keys\0\x13\x04\0\x06remove\x01\x15\x01j\x01\x09\
 \x01\x01\x01@\x01\x06within\x03\0\x16\x04\0\x07entries\x01\x17\x01@\x01\x06withi\
 n\x03\0\x11\x04\0\x05clear\x01\x18\x03\0\x19numax:runtime/local@0.2.0\x05\x15\x01\
-B\x08\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01j\0\x01\x01\x01@\x01\x04name\
+B\x0a\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01j\0\x01\x01\x01@\x01\x04name\
 s\0\x02\x04\0\x09lock-here\x01\x03\x01@\0\x01\0\x04\0\x06commit\x01\x04\x04\0\x08\
-rollback\x01\x04\x03\0\x18numax:runtime/turn@0.2.0\x05\x16\x02\x03\0\x05\x06fami\
-ly\x02\x03\0\x05\x07node-id\x01B\x0d\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\
-\x03\x02\x01\x17\x04\0\x06family\x03\0\x02\x02\x03\x02\x01\x18\x04\0\x07node-id\x03\
-\0\x04\x01ps\x01k\x05\x01r\x06\x06family\x03\x03keys\x07entries\x06\x07removed\x7f\
-\x06remote\x7f\x04node\x07\x04\0\x06change\x03\0\x08\x01j\0\x01\x01\x01@\x02\x06\
-family\x03\x04keyss\0\x0a\x04\0\x05watch\x01\x0b\x03\0\x1bnumax:runtime/changes@\
-0.2.0\x05\x19\x01B\x0e\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\
-\x17\x04\0\x06family\x03\0\x02\x01j\0\x01\x01\x01@\x03\x06family\x03\x04keyss\x04\
-news\x7f\0\x04\x04\0\x06follow\x01\x05\x01@\x03\x03keys\x05write\x7f\x04names\0\x04\
-\x04\0\x04edit\x01\x06\x01@\x02\x06topicss\x04send\x7f\0\x04\x04\0\x06listen\x01\
-\x07\x01ks\x01@\x03\x06family\x03\x03keys\x05entry\x08\0\x04\x04\0\x07recheck\x01\
-\x09\x03\0\x18numax:runtime/live@0.2.0\x05\x1a\x01B\x09\x02\x03\x02\x01\x0b\x04\0\
-\x05error\x03\0\0\x01m\x02\x08one-node\x0aevery-node\x04\0\x05scope\x03\0\x02\x01\
-j\0\x01\x01\x01@\x02\x04names\x09period-msy\0\x04\x04\0\x05every\x01\x05\x01@\x03\
-\x04names\x0aexpressions\x05scope\x03\0\x04\x04\0\x04cron\x01\x06\x03\0\x1anumax\
-:runtime/timers@0.2.0\x05\x1b\x01B\x0c\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\
-\x02\x03\x02\x01\x18\x04\0\x07node-id\x03\0\x02\x01p}\x01r\x03\x05topics\x07payl\
-oad\x04\x04node\x03\x04\0\x07message\x03\0\x05\x01j\0\x01\x01\x01@\x02\x05topics\
-\x07payload\x04\0\x07\x04\0\x07publish\x01\x08\x01@\x01\x06topicss\0\x07\x04\0\x09\
-subscribe\x01\x09\x03\0\x1dnumax:runtime/messaging@0.2.0\x05\x1c\x01B\x0e\x02\x03\
-\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x18\x04\0\x07node-id\x03\0\x02\
-\x01m\x04\x05alive\x07suspect\x04dead\x04left\x04\0\x0apeer-state\x03\0\x04\x01p\
-s\x01kw\x01r\x05\x02id\x03\x04names\x09addresses\x06\x05state\x05\x0artt-micros\x07\
-\x04\0\x04peer\x03\0\x08\x01p\x09\x01j\x01\x0a\x01\x01\x01@\0\0\x0b\x04\0\x05pee\
-rs\x01\x0c\x03\0\x1bnumax:runtime/cluster@0.2.0\x05\x1d\x01B\x0c\x02\x03\x02\x01\
-\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x18\x04\0\x07node-id\x03\0\x02\x01@\0\
-\0s\x04\0\x04name\x01\x04\x01ps\x01@\0\0\x05\x04\0\x06grants\x01\x06\x01j\x01\x03\
-\x01\x01\x01@\0\0\x07\x04\0\x04node\x01\x08\x03\0\x18numax:runtime/info@0.2.0\x05\
+rollback\x01\x04\x01@\0\0}\x04\0\x05usage\x01\x05\x03\0\x18numax:runtime/turn@0.\
+2.0\x05\x16\x02\x03\0\x05\x06family\x02\x03\0\x05\x07node-id\x01B\x0d\x02\x03\x02\
+\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x17\x04\0\x06family\x03\0\x02\x02\
+\x03\x02\x01\x18\x04\0\x07node-id\x03\0\x04\x01ps\x01k\x05\x01r\x06\x06family\x03\
+\x03keys\x07entries\x06\x07removed\x7f\x06remote\x7f\x04node\x07\x04\0\x06change\
+\x03\0\x08\x01j\0\x01\x01\x01@\x02\x06family\x03\x04keyss\0\x0a\x04\0\x05watch\x01\
+\x0b\x03\0\x1bnumax:runtime/changes@0.2.0\x05\x19\x01B\x0e\x02\x03\x02\x01\x0b\x04\
+\0\x05error\x03\0\0\x02\x03\x02\x01\x17\x04\0\x06family\x03\0\x02\x01j\0\x01\x01\
+\x01@\x03\x06family\x03\x04keyss\x04news\x7f\0\x04\x04\0\x06follow\x01\x05\x01@\x03\
+\x03keys\x05write\x7f\x04names\0\x04\x04\0\x04edit\x01\x06\x01@\x02\x06topicss\x04\
+send\x7f\0\x04\x04\0\x06listen\x01\x07\x01ks\x01@\x03\x06family\x03\x03keys\x05e\
+ntry\x08\0\x04\x04\0\x07recheck\x01\x09\x03\0\x18numax:runtime/live@0.2.0\x05\x1a\
+\x01B\x09\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01m\x02\x08one-node\x0aeve\
+ry-node\x04\0\x05scope\x03\0\x02\x01j\0\x01\x01\x01@\x02\x04names\x09period-msy\0\
+\x04\x04\0\x05every\x01\x05\x01@\x03\x04names\x0aexpressions\x05scope\x03\0\x04\x04\
+\0\x04cron\x01\x06\x03\0\x1anumax:runtime/timers@0.2.0\x05\x1b\x01B\x0c\x02\x03\x02\
+\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x18\x04\0\x07node-id\x03\0\x02\x01\
+p}\x01r\x03\x05topics\x07payload\x04\x04node\x03\x04\0\x07message\x03\0\x05\x01j\
+\0\x01\x01\x01@\x02\x05topics\x07payload\x04\0\x07\x04\0\x07publish\x01\x08\x01@\
+\x01\x06topicss\0\x07\x04\0\x09subscribe\x01\x09\x03\0\x1dnumax:runtime/messagin\
+g@0.2.0\x05\x1c\x01B\x0e\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\
+\x18\x04\0\x07node-id\x03\0\x02\x01m\x04\x05alive\x07suspect\x04dead\x04left\x04\
+\0\x0apeer-state\x03\0\x04\x01ps\x01kw\x01r\x05\x02id\x03\x04names\x09addresses\x06\
+\x05state\x05\x0artt-micros\x07\x04\0\x04peer\x03\0\x08\x01p\x09\x01j\x01\x0a\x01\
+\x01\x01@\0\0\x0b\x04\0\x05peers\x01\x0c\x03\0\x1bnumax:runtime/cluster@0.2.0\x05\
+\x1d\x01B\x0f\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x18\x04\
+\0\x07node-id\x03\0\x02\x01@\0\0s\x04\0\x04name\x01\x04\x01ps\x01@\0\0\x05\x04\0\
+\x06grants\x01\x06\x01j\x01\x03\x01\x01\x01@\0\0\x07\x04\0\x04node\x01\x08\x01ks\
+\x01@\0\0\x09\x04\0\x0eclient-address\x01\x0a\x03\0\x18numax:runtime/info@0.2.0\x05\
 \x1e\x01B\x08\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01j\x01s\x01\x01\x01@\x01\
 \x08passwords\0\x02\x04\0\x04hash\x01\x03\x01j\x01\x7f\x01\x01\x01@\x02\x08passw\
 ords\x04hashs\0\x04\x04\0\x06verify\x01\x05\x03\0\x1dnumax:runtime/passwords@0.2\

@@ -17,6 +17,7 @@ package numax_runtime_info
 
 import (
 	"numax.dev/sdk/internal/call"
+	witTypes "numax.dev/sdk/internal/wit/types"
 )
 
 func Name() string {
@@ -35,9 +36,14 @@ func Node() (answer string, err error) {
 	return
 }
 
+func ClientAddress() witTypes.Option[string] {
+	return Memory.ClientAddress()
+}
+
 // Memory stands in for the host.
 var Memory struct {
-	Name   func() string
-	Grants func() []string
-	Node   func() string
+	Name          func() string
+	Grants        func() []string
+	Node          func() string
+	ClientAddress func() witTypes.Option[string]
 }

@@ -125,3 +125,32 @@ func rawNode() witTypes.Result[string, numax_runtime_common.Error] {
 	return result4
 
 }
+
+//go:wasmimport numax:runtime/info@0.2.0 client-address
+func wasm_import_client_address(arg0 uintptr)
+
+func ClientAddress() witTypes.Option[string] {
+	pinner := &runtime.Pinner{}
+	witFrame := witRuntime.Enter()
+	defer witRuntime.Leave(pinner, witFrame)
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (3 * 4), 4))
+	witRuntime.Calling(witFrame)
+	wasm_import_client_address(returnArea)
+	witRuntime.Called()
+	var option witTypes.Option[string]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+
+		option = witTypes.None[string]()
+	case 1:
+		value := witRuntime.LiftString((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+
+		option = witTypes.Some[string](value)
+	default:
+		panic("unreachable")
+	}
+	result := option
+	return result
+
+}

@@ -35,9 +35,14 @@ func Rollback() {
 	Memory.Rollback()
 }
 
+func Usage() uint8 {
+	return Memory.Usage()
+}
+
 // Memory stands in for the host.
 var Memory struct {
 	LockHere func(name string)
 	Commit   func()
 	Rollback func()
+	Usage    func() uint8
 }

@@ -101,3 +101,13 @@ func Rollback() {
 	wasm_import_rollback()
 
 }
+
+//go:wasmimport numax:runtime/turn@0.2.0 usage
+func wasm_import_usage() int32
+
+func Usage() uint8 {
+
+	result := wasm_import_usage()
+	return uint8(result)
+
+}
