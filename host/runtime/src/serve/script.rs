@@ -49,7 +49,6 @@ impl HttpScript {
         }
         let request = request.map(body_of);
         let (head, response) = oneshot::channel();
-        let client = numax_http::Client { address: ([127, 0, 0, 1], 0).into(), is_https: false };
         let mut run = pin!(pool.clone().run(request, client, head));
         let has_head = AtomicBool::new(false);
         let mut read = pin!(async {
