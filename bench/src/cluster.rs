@@ -3,9 +3,9 @@
 //! In both clusters five nodes write in turn, equally often. What a node needs while nobody writes is taken off, and so is
 //! the cost of writing, which is that of a node without peers.
 
-use crate::load::Client;
+use crate::client::Client;
 use crate::mesh::Mesh;
-use crate::product::{Product, Server};
+use crate::product::Product;
 use crate::report::Figure;
 use anyhow::{Result, ensure};
 use std::time::{Duration, Instant};
@@ -55,7 +55,7 @@ struct Cost {
 }
 
 async fn measure(mesh: &Mesh) -> Result<Cost> {
-    let cpu = || mesh.nodes.iter().map(Server::cpu_micros).sum::<Result<f64>>();
+    let cpu = || mesh.nodes.iter().map(|node| node.process.cpu_micros()).sum::<Result<f64>>();
     // A writer's first batches find its tree.
     let first = 4 * WRITERS;
     write(mesh, first).await?;

@@ -1,6 +1,6 @@
 //! Group `copies`: writes that wait for a second node, beside writes that do not. Three processes on loopback.
 
-use crate::load::Client;
+use crate::client::Client;
 use crate::mesh::Mesh;
 use crate::product::Product;
 use crate::report::{Figure, p99};
@@ -57,7 +57,7 @@ impl Cluster {
     }
 
     async fn round(&self, time: Duration) -> Result<[f64; 5]> {
-        let cpu = || self.mesh.nodes.iter().map(|node| node.cpu_micros()).sum::<Result<f64>>();
+        let cpu = || self.mesh.nodes.iter().map(|node| node.process.cpu_micros()).sum::<Result<f64>>();
         let before = cpu()?;
         let (rate, latencies) = self.load(time, Duration::ZERO).await?;
         let cpu_per_write = (cpu()? - before) / latencies.len() as f64;

@@ -1,7 +1,6 @@
 //! Group `http`: a component that says hello, beside a bare hyper server doing the same.
 
-use crate::load;
-use crate::product::{Product, Server, free_address};
+use crate::product::Product;
 use crate::report::Figure;
 use anyhow::Result;
 use bytes::Bytes;
@@ -9,12 +8,12 @@ use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::{Request, Response, service::service_fn};
 use hyper_util::rt::TokioIo;
+use numax_harness::{Server, free_address, load};
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-const CONNECTIONS: usize = 32;
 const ADDRESS: &str = "NUMAX_BENCH_ADDRESS";
 
 /// Requests per second and server CPU per request, fresh and reused instances, each beside bare hyper.
@@ -24,9 +23,10 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
     let fresh = numax(product, home.path(), &wasm, "fresh", 1)?;
     let reused = numax(product, home.path(), &wasm, "reused", 1000)?;
     let address = free_address()?;
-    let bare = Product::serve(
+    let bare = Server::start(
         Command::new(std::env::current_exe()?).arg("--bare-server").env(ADDRESS, address.to_string()),
         address,
+        None,
     )?;
 
     let [rps, cpu] = measure([&bare, &fresh, &reused], rounds, seconds)?;
@@ -55,15 +55,14 @@ pub fn measure<const N: usize>(
     let mut rps = [const { Vec::new() }; N];
     let mut cpu = [const { Vec::new() }; N];
     for server in servers {
-        load::run(server.address, CONNECTIONS, Duration::from_secs(1))?; // warm up
+        load::run(&[server.address], "GET /", Duration::from_secs(1))?; // warm up
     }
     for _ in 0..rounds {
         for (at, server) in servers.into_iter().enumerate() {
-            let before = server.cpu_micros()?;
-            let load = load::run(server.address, CONNECTIONS, Duration::from_secs(seconds))?;
-            let requests = load.requests as f64;
-            rps[at].push(requests / load.took.as_secs_f64());
-            cpu[at].push((server.cpu_micros()? - before) / requests);
+            let (before, start) = (server.process.cpu_micros()?, Instant::now());
+            let requests = load::run(&[server.address], "GET /", Duration::from_secs(seconds))? as f64;
+            rps[at].push(requests / start.elapsed().as_secs_f64());
+            cpu[at].push((server.process.cpu_micros()? - before) / requests);
         }
     }
     Ok([rps, cpu])
@@ -85,14 +84,10 @@ pub fn numax(
         ),
     )?;
     let address = free_address()?;
-    let mut command = product.command();
-    command.arg("run").arg(wasm).arg("--policy").arg(&policy).args([
-        "--http",
-        &address.to_string(),
-        "--data",
-    ]);
-    command.arg(home.join(name)).current_dir(home);
-    Product::serve(&mut command, address)
+    let mut command = product.node(home);
+    command.arg(wasm).arg("--policy").arg(&policy).args(["--http", &address.to_string(), "--data"]);
+    command.arg(home.join(name));
+    Server::start(&mut command, address, None)
 }
 
 /// The other side: hyper and nothing else.

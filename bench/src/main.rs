@@ -1,11 +1,11 @@
 //! `cargo xtask bench`: every hot path beside its limit, in the same run.
 
+mod client;
 mod cluster;
 mod copies;
 mod guest;
 mod http;
 mod live;
-mod load;
 mod management;
 mod mesh;
 mod neighbours;

@@ -1,10 +1,11 @@
 //! Group `management`: what scrapes cost a node, and how a page of keys scales with the datastore.
 
+use crate::client::Client;
 use crate::http;
-use crate::load::Client;
-use crate::product::{Product, Server, free_address};
+use crate::product::Product;
 use crate::report::Figure;
 use anyhow::{Result, ensure};
+use numax_harness::{Server, free_address};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -31,7 +32,7 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
         }
         load.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })?;
-    let memory = [scraped.server.anonymous_kib()?, quiet.server.anonymous_kib()?];
+    let memory = [scraped.server.process.anonymous_kib()?, quiet.server.process.anonymous_kib()?];
     let scrapes = scraped.time("metrics", 100)?;
 
     let page = "keys?prefix=key:00005&limit=100";
@@ -63,12 +64,9 @@ impl Node {
         }
         std::fs::write(home.join("numax.toml"), config)?;
         let (address, api) = (free_address()?, free_address()?);
-        let mut command = product.command();
-        command.args(["run", "--http", &address.to_string(), "--api-listen", &api.to_string()]);
-        let node = Self {
-            server: Product::serve(command.env("NX_API_TOKEN", TOKEN).current_dir(home), address)?,
-            api,
-        };
+        let mut command = product.node(home);
+        command.args(["--http", &address.to_string(), "--api-listen", &api.to_string()]);
+        let node = Self { server: Server::start(command.env("NX_API_TOKEN", TOKEN), address, None)?, api };
         let began = Instant::now();
         while let Err(error) = node.time("ready", 1) {
             ensure!(began.elapsed() < Duration::from_secs(120), "the node is not ready: {error}");

@@ -1,8 +1,9 @@
 //! A cluster of processes on loopback that run the guest `turns`.
 
-use crate::load::Client;
-use crate::product::{Product, Server, free_address};
+use crate::client::Client;
+use crate::product::Product;
 use anyhow::{Result, ensure};
+use numax_harness::{Server, free_address};
 use std::time::{Duration, Instant};
 
 /// The nodes; they end with this.
@@ -27,14 +28,14 @@ impl Mesh {
         let (wasm, home) = (product.guest(guest)?, tempfile::tempdir()?);
         let (first, mut nodes) = (free_address()?.to_string(), Vec::new());
         for number in 0..count {
-            let (mut command, address) = (product.command(), free_address()?);
-            command.current_dir(&home).env("XDG_DATA_HOME", home.path()).arg("run").arg(&wasm);
+            let (mut command, address) = (product.node(home.path()), free_address()?);
+            command.arg(&wasm);
             command.args(["--data", &format!("n{number}"), "--http", &address.to_string()]).args(flags);
             match number {
                 0 => command.args(["--listen", &first]),
                 _ => command.args(["--listen", "127.0.0.1:0", "--discovery", "bootstrap", "--peer", &first]),
             };
-            nodes.push(Product::serve(&mut command, address)?);
+            nodes.push(Server::start(&mut command, address, None)?);
         }
         Ok(Self { nodes, _home: home })
     }

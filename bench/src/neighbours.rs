@@ -1,9 +1,10 @@
 //! Group `neighbours`: the p99 of nine modules that commit a turn for each request, during an attack by a tenth and before it.
 
-use crate::load::Client;
-use crate::product::{Product, Server, free_address};
+use crate::client::Client;
+use crate::product::Product;
 use crate::report::{Figure, p99};
 use anyhow::{Result, ensure};
+use numax_harness::{Server, free_address};
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -81,7 +82,7 @@ fn start(product: &Product, home: &Path) -> Result<Server> {
     }
     std::fs::write(home.join("numax.toml"), config)?;
     let address = free_address()?;
-    Product::serve(product.command().args(["run", "--http", &address.to_string()]).current_dir(home), address)
+    Server::start(product.node(home).args(["--http", &address.to_string()]), address, None)
 }
 
 async fn all_run(address: SocketAddr) -> Result<()> {

@@ -1,20 +1,18 @@
 //! Group `nodes`: three processes on loopback, ten operations a turn, beside a plain QUIC stream.
 
-use crate::load::{self, Client};
+use crate::client::Client;
 use crate::mesh::{Mesh, count};
 use crate::product::Product;
 use crate::quic::Echo;
 use crate::report::{Figure, p99};
 use anyhow::{Context, Result, ensure};
+use numax_harness::load;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
-use tokio::task::JoinSet;
+use tokio::task::{JoinSet, spawn_blocking};
 
 const OPERATIONS: f64 = 10.0;
 const TURN: &str = "/10";
-
-/// Clients of each node while they write as fast as they can.
-const CLIENTS: usize = 32;
 
 /// Clients while delay is measured. Each writes once in as many milliseconds: 10,000 operations a second together.
 const PACED: u64 = 30;
@@ -26,10 +24,9 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
         let [mut rates, mut streamed, mut delays, mut trips] = [const { Vec::new() }; 4];
         for _ in 0..rounds {
             let start = Instant::now();
-            let addresses = mesh.nodes.iter().flat_map(|node| [node.address; CLIENTS]);
-            let clients: JoinSet<_> =
-                addresses.map(|address| load::until(address, TURN, start + time)).collect();
-            let written = clients.join_all().await.into_iter().sum::<Result<u64>>()?;
+            let addresses = Vec::from_iter(mesh.nodes.iter().map(|node| node.address));
+            let written =
+                spawn_blocking(move || load::run(&addresses, &format!("GET {TURN}"), time)).await??;
             turns += written;
             mesh.agree(turns).await?;
             rates.push(written as f64 * OPERATIONS / start.elapsed().as_secs_f64());

@@ -1,10 +1,11 @@
 //! Group `runtime`: components of plain WASI beside the `wasmtime` on the PATH, and the memory of a module that waits.
 
 use crate::http::{measure, numax};
-use crate::product::{Product, Server, free_address};
+use crate::product::Product;
 use crate::report::Figure;
 use crate::start::millis;
 use anyhow::{Result, ensure};
+use numax_harness::{Process, Server, free_address};
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -41,7 +42,7 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
             &format!("--max-instance-reuse-count={reuse}"),
         ]);
         let servers =
-            [&numax(product, home, &wasm, name, reuse)?, &Product::serve(serve.arg(&wasm), address)?];
+            [&numax(product, home, &wasm, name, reuse)?, &Server::start(serve.arg(&wasm), address, None)?];
         let [_, [ours, theirs]] = measure(servers, rounds, seconds)?;
         figures.push(Figure::new(
             "runtime",
@@ -69,9 +70,10 @@ fn resident(product: &Product, home: &Path, wasm: &Path, count: usize) -> Result
     let (config, log) = (home.join("idle.toml"), home.join("idle.log"));
     let module = |number| format!("[[module]]\nname = \"idle-{number}\"\npath = {wasm:?}\n");
     std::fs::write(&config, (0..count).map(module).collect::<String>())?;
-    let mut command = product.command();
-    command.args(["run", "--data", &format!("idle-{count}"), "--config"]).arg(config).current_dir(home);
-    let (node, start) = (Server::of(command.stderr(std::fs::File::create(&log)?).spawn()?), Instant::now());
+    std::fs::write(&log, "")?;
+    let mut command = product.node(home);
+    command.args(["--data", &format!("idle-{count}"), "--config"]).arg(config);
+    let (node, start) = (Process::start(&mut command, Some(&log))?, Instant::now());
     loop {
         let said = std::fs::read_to_string(&log)?;
         if said.matches("has begun").count() >= count {

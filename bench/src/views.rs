@@ -1,7 +1,7 @@
 //! Group `views`: what the dashboard costs a cluster, and how fast a divergence is explained.
 
-use crate::load::{self, Client};
-use crate::product::{Product, Server, free_address};
+use crate::client::Client;
+use crate::product::Product;
 use crate::report::Figure;
 use anyhow::{Result, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -9,11 +9,12 @@ use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::Request;
 use hyper::body::Incoming;
+use numax_harness::{Server, free_address, load};
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::{Duration, Instant};
-use tokio::task::JoinSet;
+use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::sleep;
 
 const GROUP: &str = "views";
@@ -45,7 +46,7 @@ async fn idle(product: &Product) -> Result<Vec<Figure>> {
     let (on, off) = (&on[0], &off[0]);
     sleep(LINGER).await;
     let (unwatched, without) = tokio::try_join!(on.bytes_a_second(), off.bytes_a_second())?;
-    let memory = on.server.anonymous_kib()? - off.server.anonymous_kib()?;
+    let memory = on.server.process.anonymous_kib()? - off.server.process.anonymous_kib()?;
     let mut page = 0.0;
     for path in ["/cluster", "/app.css", "/app.js", "/icon.svg"] {
         page += on.browse(path).await?.collect().await?.to_bytes().len() as f64 / 1e3;
@@ -124,9 +125,9 @@ async fn start(product: &Product, home: &Path, count: usize, has_dashboard: bool
         if has_dashboard {
             flags += &format!(" --dashboard-listen {dashboard}");
         }
-        let mut command = product.command();
-        command.current_dir(home).env("XDG_DATA_HOME", home).env("NX_API_TOKEN", TOKEN);
-        let server = Product::serve(command.arg("run").arg(&guest).args(flags.split(' ')), http)?;
+        let mut command = product.node(home);
+        command.env("NX_API_TOKEN", TOKEN);
+        let server = Server::start(command.arg(&guest).args(flags.split(' ')), http, None)?;
         nodes.push(Node { server, api, dashboard });
         peers += &format!(" --peer {listen}");
     }
@@ -174,10 +175,9 @@ impl Node {
 
     /// Returns the operations per second of 32 clients with ten operations per request.
     async fn write_for(&self, time: Duration) -> Result<f64> {
-        let began = Instant::now();
-        let clients: JoinSet<_> =
-            (0..32).map(|_| load::until(self.server.address, "/10", began + time)).collect();
-        let requests = clients.join_all().await.into_iter().sum::<Result<u64>>()?;
+        let (began, address) = (Instant::now(), self.server.address);
+        // The viewers need this thread meanwhile.
+        let requests = spawn_blocking(move || load::run(&[address], "GET /10", time)).await??;
         Ok(requests as f64 * 10.0 / began.elapsed().as_secs_f64())
     }
 }

@@ -1,16 +1,15 @@
 //! Nodes as processes: `numax run` started, asked over HTTP, killed and started again.
 
 use anyhow::{Context, Result, bail};
+use numax_harness::{Process, log_tail, reserve_address, wrapped_node_command};
+use std::ffi::OsString;
 use std::fs::File;
-use std::net::{SocketAddr, TcpListener, UdpSocket};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// How long a node may take from its start to its first answer. The first start compiles its component, which takes
-/// a minute for the interpreters inside JavaScript and Python guests.
-const START: Duration = Duration::from_secs(300);
 /// How long nodes may take to agree. They need about a second; a busy machine needs more.
 pub const AGREE: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(50);
@@ -26,12 +25,15 @@ pub struct Node {
     /// Its datastore.
     pub data: PathBuf,
     log: PathBuf,
-    command: Vec<String>,
+    /// What follows `numax run`. The first is the module.
+    arguments: Vec<String>,
+    /// A program and its arguments that run `numax`. Usually empty.
+    wrapper: Vec<OsString>,
     environment: Vec<(String, PathBuf)>,
     home: PathBuf,
     /// The program of its next start.
     pub numax: PathBuf,
-    child: Option<Child>,
+    process: Option<Process>,
     /// Locks that keep other nodes off its ports.
     _ports: [File; 2],
 }
@@ -68,11 +70,12 @@ impl Node {
             cluster,
             data: dir.join("data"),
             log: dir.join("log.txt"),
-            command: vec!["run".into(), module.display().to_string()],
+            arguments: vec![module.display().to_string()],
+            wrapper: Vec::new(),
             environment: Vec::new(),
             home: home.into(),
             numax: numax.into(),
-            child: None,
+            process: None,
             _ports: [first, second],
         };
         let data = node.data.display().to_string();
@@ -84,23 +87,29 @@ impl Node {
 
     /// Another node of the same program and module, with a folder and addresses of its own.
     pub fn sibling(&self, name: &str) -> Result<Self> {
-        let module = self.command.get(1).context("a node without a module")?;
+        let module = self.arguments.first().context("a node without a module")?;
         Self::new(&self.numax, &self.home, name, Path::new(module))
     }
 
     /// Adds a further module.
     pub fn module(&mut self, module: &Path) {
-        self.command.push(module.display().to_string());
+        self.arguments.push(module.display().to_string());
     }
 
     /// Adds a flag with its value.
     pub fn flag(&mut self, flag: &str, value: impl std::fmt::Display) {
-        self.command.extend([flag.into(), value.to_string()]);
+        self.arguments.extend([flag.into(), value.to_string()]);
     }
 
     /// Adds a variable to its environment.
     pub fn variable(&mut self, name: &str, value: &Path) {
         self.environment.push((name.into(), value.into()));
+    }
+
+    /// Runs the node under a command such as `valgrind`, which must keep its process id.
+    pub fn run_under(&mut self, wrapper: &Command) {
+        self.wrapper =
+            std::iter::once(wrapper.get_program()).chain(wrapper.get_args()).map(Into::into).collect();
     }
 
     /// Makes it listen for other nodes and gives it the addresses it dials.
@@ -114,18 +123,9 @@ impl Node {
 
     /// Starts the process; [`Node::ready`] waits for its first answer.
     pub fn start(&mut self) -> Result<()> {
-        let log = File::options().create(true).append(true).open(&self.log)?;
-        let child = Command::new(&self.numax)
-            .args(&self.command)
-            .current_dir(&self.home)
-            .env("XDG_DATA_HOME", self.home.join("user-data"))
-            .envs(self.environment.iter().map(|(name, value)| (name, value)))
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .spawn()
-            .with_context(|| format!("cannot start {}", self.numax.display()))?;
-        self.child = Some(child);
+        let mut command = wrapped_node_command(&self.wrapper, &self.numax, &self.home);
+        command.args(&self.arguments).envs(self.environment.iter().map(|(name, value)| (name, value)));
+        self.process = Some(Process::start(&mut command, Some(&self.log))?);
         Ok(())
     }
 
@@ -136,25 +136,15 @@ impl Node {
 
     /// Waits until it responds to `GET /` with such a status.
     pub fn wait_for_status(&mut self, is_wanted: fn(u16) -> bool) -> Result<()> {
-        let start = Instant::now();
-        loop {
-            if self.ask("GET", "/").is_ok_and(|answer| is_wanted(answer.status)) {
-                return Ok(());
-            }
-            if let Some(status) = self.ended()? {
-                bail!("node {} ended with {status} before it answered; its log:\n{}", self.name, self.tail());
-            }
-            if start.elapsed() > START {
-                bail!("node {} did not answer within {START:?}; its log:\n{}", self.name, self.tail());
-            }
-            sleep(POLL);
-        }
+        let process = self.process.as_mut().with_context(|| format!("node {} does not run", self.name))?;
+        let is_ready = || ask(self.http, "GET", "/").is_ok_and(|answer| is_wanted(answer.status));
+        process.wait_until_ready(Some(&self.log), is_ready).with_context(|| format!("node {}", self.name))
     }
 
     /// How it ended, if it did by itself.
     pub fn ended(&mut self) -> Result<Option<ExitStatus>> {
-        Ok(match &mut self.child {
-            Some(child) => child.try_wait()?,
+        Ok(match &mut self.process {
+            Some(process) => process.0.try_wait()?,
             None => None,
         })
     }
@@ -175,9 +165,9 @@ impl Node {
 
     /// SIGKILL: nothing of the process runs afterwards.
     pub fn kill(&mut self) -> Result<()> {
-        if let Some(mut child) = self.child.take() {
-            let _ = child.kill(); // it may have ended by itself
-            child.wait()?;
+        if let Some(mut process) = self.process.take() {
+            let _ = process.0.kill(); // it may have ended by itself
+            process.0.wait()?;
         }
         Ok(())
     }
@@ -194,14 +184,15 @@ impl Node {
 
     /// The id of its process.
     pub fn pid(&self) -> Result<u32> {
-        self.child.as_ref().map(Child::id).with_context(|| format!("node {} does not run", self.name))
+        self.process
+            .as_ref()
+            .map(|process| process.0.id())
+            .with_context(|| format!("node {} does not run", self.name))
     }
 
     /// A size from `/proc/PID/status`, such as `VmRSS`, in bytes.
     pub fn memory(&self, field: &str) -> Result<u64> {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid()?))?;
-        let kib = status.split_whitespace().skip_while(|word| word.strip_suffix(':') != Some(field)).nth(1);
-        Ok(kib.with_context(|| format!("the kernel reports no {field}"))?.parse::<u64>()? << 10)
+        numax_harness::memory(self.pid()?, field)
     }
 
     /// A signal by its name, with a hyphen before it.
@@ -224,18 +215,7 @@ impl Node {
 
     /// A request without a body; any status is an answer. The target goes out as it is.
     pub fn ask(&self, method: &str, target: &str) -> Result<Answer> {
-        let request =
-            ureq::http::Request::builder().method(method).uri(format!("http://{}{target}", self.http));
-        let agent = agent();
-        let request = agent.configure_request(request.body(())?).http_status_as_error(false).build();
-        let mut answer = agent.run(request).with_context(|| format!("{method} {target}"))?;
-        let kind =
-            answer.headers().get("content-type").and_then(|kind| kind.to_str().ok()).unwrap_or_default();
-        Ok(Answer {
-            status: answer.status().as_u16(),
-            kind: kind.split(';').next().unwrap_or_default().into(),
-            body: answer.body_mut().read_to_string()?,
-        })
+        ask(self.http, method, target)
     }
 
     /// A request with a body; any status is an answer.
@@ -252,20 +232,12 @@ impl Node {
 
     /// The end of its log, for messages.
     pub fn tail(&self) -> String {
-        let text = std::fs::read_to_string(&self.log).unwrap_or_default();
-        let lines: Vec<_> = text.lines().collect();
-        lines.iter().skip(lines.len().saturating_sub(30)).map(|line| format!("  | {line}\n")).collect()
+        log_tail(&self.log)
     }
 
     /// The whole log.
     pub fn log(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap_or_default()
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        let _ = self.kill();
     }
 }
 
@@ -305,16 +277,17 @@ pub fn agree(nodes: &[&Node], wanted: &State) -> Result<Duration> {
     }
 }
 
-/// A loopback address that stays a node's own while it is killed and started again: the system never hands out ports this
-/// low by itself, and other runs heed the lock.
-fn reserve_address() -> Result<(SocketAddr, File)> {
-    let reserve = |port: u16| {
-        let lock = File::create(std::env::temp_dir().join(format!("numax-port-{port}.lock"))).ok()?;
-        lock.try_lock().ok()?;
-        let address = SocketAddr::from(([127, 0, 0, 1], port));
-        (TcpListener::bind(address).is_ok() && UdpSocket::bind(address).is_ok()).then_some((address, lock))
-    };
-    (20_000..30_000).find_map(reserve).context("no port from 20000 to 29999 is free")
+fn ask(address: SocketAddr, method: &str, target: &str) -> Result<Answer> {
+    let request = ureq::http::Request::builder().method(method).uri(format!("http://{address}{target}"));
+    let agent = agent();
+    let request = agent.configure_request(request.body(())?).http_status_as_error(false).build();
+    let mut answer = agent.run(request).with_context(|| format!("{method} {target}"))?;
+    let kind = answer.headers().get("content-type").and_then(|kind| kind.to_str().ok()).unwrap_or_default();
+    Ok(Answer {
+        status: answer.status().as_u16(),
+        kind: kind.split(';').next().unwrap_or_default().into(),
+        body: answer.body_mut().read_to_string()?,
+    })
 }
 
 fn agent() -> ureq::Agent {

@@ -1,16 +1,16 @@
 //! The workload of the regression gate and the profilers: three nodes on loopback that run `bench/guests/turns`.
 
-use crate::bench_apps::load;
 use crate::cluster::{AGREE, Node};
 use crate::statistics::p99;
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, ensure};
+use numax_harness::load;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// The guest's folder in a checkout.
 pub const GUEST: &str = "bench/guests/turns";
 /// Counters that one request increments.
-const OPERATIONS: u64 = 10;
+pub const OPERATIONS: u64 = 10;
 /// In a response, the batch that was written. In a request, a batch that the node waits for.
 const BATCH_HEADER: &str = "numax-batch";
 
@@ -66,16 +66,7 @@ impl Workload {
     /// Writes to all nodes as fast as possible. Returns operations per second, counted until every node has them all.
     pub fn throughput(&mut self, duration: Duration) -> Result<f64> {
         let (start, request) = (Instant::now(), format!("GET /{OPERATIONS}"));
-        let writes = std::thread::scope(|scope| {
-            let clients: Vec<_> = self
-                .nodes
-                .iter()
-                .map(|node| scope.spawn(|| load::run(node.http, &request, duration)))
-                .collect();
-            let counts =
-                clients.into_iter().map(|client| client.join().map_err(|_| anyhow!("a client panicked"))?);
-            counts.sum::<Result<u64>>()
-        })?;
+        let writes = load::run(&Vec::from_iter(self.nodes.iter().map(|node| node.http)), &request, duration)?;
         self.writes += writes;
         self.wait_for_replication()?;
         Ok((writes * OPERATIONS) as f64 / start.elapsed().as_secs_f64())

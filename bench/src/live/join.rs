@@ -1,8 +1,9 @@
 //! Group `join`: a client joins a large document, beside `Y.mergeUpdates`, which servers that store updates run for each join.
 
-use crate::product::{Product, free_address};
+use crate::product::Product;
 use crate::report::Figure;
 use anyhow::{Result, bail, ensure};
+use numax_harness::free_address;
 use std::process::Command;
 
 pub fn run(product: &Product, rounds: usize) -> Result<Vec<Figure>> {

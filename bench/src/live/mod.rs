@@ -4,12 +4,13 @@ mod clients;
 pub mod join;
 pub mod saved;
 
-use crate::load::Client;
+use crate::client::Client;
 use crate::mesh::Mesh;
-use crate::product::{Product, Server, free_address};
+use crate::product::Product;
 use crate::report::{Figure, p99};
 use anyhow::{Context, Result, ensure};
 use clients::Clients;
+use numax_harness::{Server, free_address};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -101,20 +102,24 @@ fn yjs_folder() -> Result<PathBuf> {
 fn start_peer() -> Result<Server> {
     let script = yjs_folder()?.join("node_modules/y-websocket/bin/server.cjs");
     let (mut node, address) = (Command::new("node"), free_address()?);
-    Product::serve(node.arg(script).env("HOST", "127.0.0.1").env("PORT", address.port().to_string()), address)
+    Server::start(
+        node.arg(script).env("HOST", "127.0.0.1").env("PORT", address.port().to_string()),
+        address,
+        None,
+    )
 }
 
 async fn crowd(server: &Server, path: &str, wanted: usize, rounds: usize) -> Result<Crowd> {
     let (mut clients, mut count) = (Clients::new(), 0);
     let mut typist = clients.typist(server.address, "/doc/all").await?;
-    let memory = server.anonymous_kib()?;
+    let memory = server.process.anonymous_kib()?;
     while count < wanted && clients.listen(server.address, path).await? {
         count += 1;
     }
-    let cpu = server.cpu_micros()?;
+    let cpu = server.process.cpu_micros()?;
     sleep(IDLE_TIME).await;
-    let idle_cpu = 100.0 * (server.cpu_micros()? - cpu) / IDLE_TIME.as_micros() as f64;
-    let (kib_each, mut fan_out_ms) = ((server.anonymous_kib()? - memory) / count as f64, Vec::new());
+    let idle_cpu = 100.0 * (server.process.cpu_micros()? - cpu) / IDLE_TIME.as_micros() as f64;
+    let (kib_each, mut fan_out_ms) = ((server.process.anonymous_kib()? - memory) / count as f64, Vec::new());
     let mut http = Client::connect(server.address).await?;
     for round in 0..3 * rounds {
         let began = Instant::now();
@@ -138,13 +143,13 @@ async fn edit_cpu(server: &Server, documents: usize, rounds: usize, seconds: u64
     let rate = KEYS_PER_SECOND * documents as u32;
     let edits = rate as usize * seconds as usize;
     for _ in 0..rounds {
-        let (cpu, mut ticks) = (server.cpu_micros()?, interval(Duration::from_secs(1) / rate));
+        let (cpu, mut ticks) = (server.process.cpu_micros()?, interval(Duration::from_secs(1) / rate));
         for edit in 0..edits {
             ticks.tick().await;
             typists[edit % documents].press_key().await?;
         }
         clients.wait(edits, Instant::now()).await?;
-        runs.push((server.cpu_micros()? - cpu) / edits as f64);
+        runs.push((server.process.cpu_micros()? - cpu) / edits as f64);
     }
     Ok(runs)
 }

@@ -1,11 +1,12 @@
 //! Group `saved`: the time from a keystroke to its hocuspocus receipt.
 
 use super::clients::{Socket, upgrade};
-use crate::product::{Product, free_address};
+use crate::product::Product;
 use crate::report::{Figure, p99};
 use anyhow::{Context, Result};
 use futures_util::{SinkExt, StreamExt};
 use numax_crdt::text::Document;
+use numax_harness::{Server, free_address};
 use numax_live::Frame;
 use numax_live::hocuspocus::Reply;
 use std::net::SocketAddr;
@@ -27,17 +28,14 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
     for (count, copies, what, target) in [(1, "1", "one node", 10.0), (3, "2", "two of three nodes", 15.0)] {
         let (home, first, mut nodes) = (tempfile::tempdir()?, free_address()?.to_string(), Vec::new());
         for number in 0..count {
-            let (mut command, address) = (product.command(), free_address()?);
-            command
-                .current_dir(&home)
-                .env("XDG_DATA_HOME", home.path())
-                .args(["run", "--yjs", "--copies", copies]);
+            let (mut command, address) = (product.node(home.path()), free_address()?);
+            command.args(["--yjs", "--copies", copies]);
             command.args(["--data", &format!("n{number}"), "--http", &address.to_string()]);
             match number {
                 0 => command.args(["--listen", &first]),
                 _ => command.args(["--listen", "127.0.0.1:0", "--peer", &first]),
             };
-            nodes.push(Product::serve(&mut command, address)?);
+            nodes.push(Server::start(&mut command, address, None)?);
         }
         let runs = runtime.block_on(measure(nodes[0].address, rounds, Duration::from_secs(seconds)))?;
         let what = format!("keystroke to confirmed on {what}, p99");

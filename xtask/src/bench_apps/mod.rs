@@ -1,12 +1,11 @@
 //! `cargo xtask bench apps`: the visits example in each language, beside the same app on workerd.
 
-pub mod load;
 mod server;
 
 use crate::setup::{self, Language};
 use crate::shell;
 use anyhow::{Context, Result, ensure};
-use server::Server;
+use numax_harness::{Server, load};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -58,7 +57,7 @@ pub fn run(options: &Options) -> Result<()> {
             guests.push((language.name(), setup::guest(&numax, language)?));
         }
     }
-    let workerd = measure(options, Server::workerd).context("workerd")?;
+    let workerd = measure(options, server::workerd).context("workerd")?;
     println!("{} connections; each write is synced to disk before its response\n", load::CONNECTIONS);
     println!("{:18}{:>18}{:>18}{:>18}{:>8}", "", "requests/s", "times workerd", "CPU µs/request", "memory");
     println!("{:18}{}{:>8}", "", "      read   write".repeat(3), "MiB");
@@ -66,7 +65,7 @@ pub fn run(options: &Options) -> Result<()> {
     for (language, wasm) in guests {
         for (instances, reuse) in [("fresh", 1), ("reused", 1000)] {
             let name = format!("{language}, {instances}");
-            let figures = measure(options, |home| Server::numax(&numax, &wasm, reuse, home));
+            let figures = measure(options, |home| server::numax(&numax, &wasm, reuse, home));
             print_row(&name, &figures.with_context(|| name.clone())?, &workerd);
         }
     }
@@ -80,17 +79,17 @@ fn measure(options: &Options, start: impl FnOnce(&Path) -> Result<Server>) -> Re
     let mut memory_mib = 0;
     let mut median = |request: &str| {
         // Warms up, which matters most for workerd's JIT compiler.
-        let mut total = load::run(server.address, request, Duration::from_secs(1))?;
+        let mut total = load::run(&[server.address], request, Duration::from_secs(1))?;
         let mut rounds = Vec::new();
         for _ in 0..options.rounds {
-            let (began, cpu_before) = (Instant::now(), server.cpu()?);
-            let count = load::run(server.address, request, Duration::from_secs(options.seconds))?;
+            let (began, cpu_before) = (Instant::now(), server.process.cpu_micros()?);
+            let count = load::run(&[server.address], request, Duration::from_secs(options.seconds))?;
             rounds.push(Round {
                 per_second: count as f64 / began.elapsed().as_secs_f64(),
-                cpu_micros: (server.cpu()? - cpu_before).as_micros() as f64 / count as f64,
+                cpu_micros: (server.process.cpu_micros()? - cpu_before) / count as f64,
             });
             total += count;
-            memory_mib = memory_mib.max(server.memory()?);
+            memory_mib = memory_mib.max(server.process.proportional_kib()? >> 10);
         }
         rounds.sort_by(|a, b| a.per_second.total_cmp(&b.per_second));
         anyhow::Ok((rounds[rounds.len() / 2], total))
@@ -98,7 +97,7 @@ fn measure(options: &Options, start: impl FnOnce(&Path) -> Result<Server>) -> Re
     // Writes come first, so that reads find data.
     let (writes, acknowledged) = median("POST /visits")?;
     let (reads, _) = median("GET /")?;
-    let counted = server.visits()?;
+    let counted = server::visits(server.address)?;
     ensure!(counted == acknowledged, "{acknowledged} writes were acknowledged, but the counter is {counted}");
     Ok(Figures { reads, writes, memory_mib })
 }

@@ -3,10 +3,11 @@
 use super::network::{self, address};
 use crate::cluster::State;
 use anyhow::{Context, Result, bail, ensure};
+pub use numax_harness::Process;
 use serde_json::Value;
-use std::fs::{self, File};
+use std::fs;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 /// Longer than anything takes that works.
@@ -17,16 +18,6 @@ pub struct Lan {
     home: tempfile::TempDir,
     hosts: u8,
     agent: ureq::Agent,
-}
-
-/// A process that ends with this value, by SIGKILL.
-pub struct Process(pub Child);
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
 }
 
 impl Lan {
@@ -74,8 +65,7 @@ impl Lan {
 
     /// Starts a command on a host; its output goes to the host's log.
     pub fn spawn(&self, host: u8, line: &str) -> Result<Process> {
-        let log = File::options().create(true).append(true).open(self.folder(host).join("log"))?;
-        Ok(Process(self.command(host, &format!("exec {line}")).stdout(log.try_clone()?).stderr(log).spawn()?))
+        Process::start(&mut self.command(host, &format!("exec {line}")), Some(&self.folder(host).join("log")))
     }
 
     /// Gives a host a certificate of the authority on host 1, which is made on first use; its node's id.

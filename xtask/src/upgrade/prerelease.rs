@@ -104,7 +104,8 @@ fn migrate(new: &Path, data: &Path, thousands: u32) -> Result<(f64, f64)> {
     command.args(["migrate", "--json", "--data"]).arg(data);
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
     while child.try_wait()?.is_none() {
-        peak = peak_mebibytes(child.id()).unwrap_or(peak);
+        peak = numax_harness::memory(child.id(), "VmHWM")
+            .map_or(peak, |bytes| bytes as f64 / f64::from(1 << 20));
         thread::sleep(Duration::from_millis(5));
     }
     let (seconds, output) = (began.elapsed().as_secs_f64(), child.wait_with_output()?);
@@ -116,10 +117,4 @@ fn migrate(new: &Path, data: &Path, thousands: u32) -> Result<(f64, f64)> {
     );
     ensure!(peak > 0.0, "measuring memory needs /proc");
     Ok((seconds, peak))
-}
-
-fn peak_mebibytes(process: u32) -> Option<f64> {
-    let status = fs::read_to_string(format!("/proc/{process}/status")).ok()?;
-    let kibibytes: f64 = status.split_once("VmHWM:")?.1.split_whitespace().next()?.parse().ok()?;
-    Some(kibibytes / 1024.0)
 }

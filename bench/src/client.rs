@@ -1,4 +1,4 @@
-//! The load generator: a fixed number of connections, each asking again as soon as it has its answer.
+//! An HTTP client for single requests whose responses a benchmark reads or times.
 
 use anyhow::{Result, ensure};
 use bytes::Bytes;
@@ -10,41 +10,7 @@ use hyper::http::response::Parts;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
 use tokio::net::TcpStream;
-
-/// What a load found.
-pub struct Load {
-    /// Answers received.
-    pub requests: u64,
-    /// How long it ran.
-    pub took: Duration,
-}
-
-/// Keeps `connections` busy for `time`. Any answer but 200 with a body is an error.
-pub fn run(address: SocketAddr, connections: usize, time: Duration) -> Result<Load> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(async move {
-        let start = Instant::now();
-        let tasks: Vec<_> =
-            (0..connections).map(|_| tokio::spawn(until(address, "/", start + time))).collect();
-        let mut requests = 0;
-        for task in tasks {
-            requests += task.await??;
-        }
-        Ok(Load { requests, took: start.elapsed() })
-    })
-}
-
-/// Asks for a path on one connection until `end`; how often.
-pub async fn until(address: SocketAddr, path: &'static str, end: Instant) -> Result<u64> {
-    let (mut client, mut requests) = (Client::connect(address).await?, 0);
-    while Instant::now() < end {
-        client.get(path, None).await?;
-        requests += 1;
-    }
-    Ok(requests)
-}
 
 /// In an answer, the batch that the request wrote; in a request, a batch that the node is to wait for.
 const BATCH: &str = "numax-batch";

@@ -1,0 +1,117 @@
+//! A child process, its log, and the CPU time and memory that it uses. The measurements need Linux.
+
+use anyhow::{Context, Result, bail};
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+/// How long a server may take to start. Compiling the interpreter in a JavaScript or Python guest takes a minute.
+const START_TIMEOUT: Duration = Duration::from_secs(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
+
+/// A child process that is killed when this value is dropped.
+pub struct Process(pub Child);
+
+impl Process {
+    /// Starts a command without input. Its output is appended to `log`, or else discarded.
+    pub fn start(command: &mut Command, log: Option<&Path>) -> Result<Self> {
+        match log {
+            Some(path) => {
+                let file = File::options().create(true).append(true).open(path);
+                let file = file.with_context(|| format!("cannot open {}", path.display()))?;
+                command.stdout(file.try_clone()?).stderr(file)
+            }
+            None => command.stdout(Stdio::null()).stderr(Stdio::null()),
+        };
+        let child = command.stdin(Stdio::null()).spawn();
+        child.map(Self).with_context(|| format!("cannot start {}", command.get_program().display()))
+    }
+
+    /// Polls `is_ready`. Fails if the process exits first, or after five minutes. The error quotes the end of `log`.
+    pub fn wait_until_ready(&mut self, log: Option<&Path>, mut is_ready: impl FnMut() -> bool) -> Result<()> {
+        let start = Instant::now();
+        let tail = || log.map(|log| format!("; its log:\n{}", log_tail(log))).unwrap_or_default();
+        while !is_ready() {
+            if let Some(status) = self.0.try_wait()? {
+                bail!("the process ended with {status} before it was ready{}", tail());
+            }
+            if start.elapsed() > START_TIMEOUT {
+                bail!("the process was not ready within {START_TIMEOUT:?}{}", tail());
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        Ok(())
+    }
+
+    /// The user and system CPU time so far, in microseconds. The resolution is 10 ms.
+    pub fn cpu_micros(&self) -> Result<f64> {
+        let stat = fs::read_to_string(format!("/proc/{}/stat", self.0.id()))?;
+        // The name, which may contain spaces, ends at the last parenthesis.
+        let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
+        let ticks = fields.skip(11).take(2).map(str::parse::<u64>).sum::<Result<u64, _>>()?;
+        Ok(ticks as f64 * 10_000.0)
+    }
+
+    /// The resident memory that no file backs, in KiB.
+    pub fn anonymous_kib(&self) -> Result<f64> {
+        Ok(read_kib(self.0.id(), "status", "RssAnon")? as f64)
+    }
+
+    /// The proportional set size in KiB. Unlike the resident size, it counts a page once that is mapped many times.
+    pub fn proportional_kib(&self) -> Result<u64> {
+        read_kib(self.0.id(), "smaps_rollup", "Pss")
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        // The process may have exited already.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// A size from `/proc/PID/status`, such as `VmRSS`, in bytes.
+pub fn memory(pid: u32, field: &str) -> Result<u64> {
+    Ok(read_kib(pid, "status", field)? << 10)
+}
+
+fn read_kib(pid: u32, file: &str, field: &str) -> Result<u64> {
+    let text = fs::read_to_string(format!("/proc/{pid}/{file}"))?;
+    let kib = text.split_whitespace().skip_while(|word| word.strip_suffix(':') != Some(field)).nth(1);
+    Ok(kib.with_context(|| format!("the kernel reports no {field}"))?.parse()?)
+}
+
+/// The last 30 lines of a log file, indented for an error message.
+pub fn log_tail(log: &Path) -> String {
+    let text = fs::read_to_string(log).unwrap_or_default();
+    let lines: Vec<_> = text.lines().collect();
+    lines.iter().skip(lines.len().saturating_sub(30)).map(|line| format!("  | {line}\n")).collect()
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_process_is_measured_and_killed_when_dropped() {
+        let process = Process::start(Command::new("sleep").arg("600"), None).unwrap();
+        let pid = process.0.id();
+        assert!(memory(pid, "VmSize").unwrap() > 0);
+        assert!(memory(pid, "Missing").unwrap_err().to_string().contains("Missing"));
+        drop(process);
+        assert!(memory(pid, "VmSize").is_err());
+    }
+
+    #[test]
+    fn an_early_exit_is_reported_with_the_log() {
+        let log = std::env::temp_dir().join(format!("numax-harness-{}.log", std::process::id()));
+        let mut command = Command::new("sh");
+        let mut process =
+            Process::start(command.args(["-c", "echo no disk >&2; exit 7"]), Some(&log)).unwrap();
+        let error = process.wait_until_ready(Some(&log), || false).unwrap_err().to_string();
+        fs::remove_file(log).unwrap();
+        assert!(error.contains("status: 7") && error.contains("| no disk"), "{error}");
+    }
+}
