@@ -11,10 +11,12 @@ use http::header::{
 };
 use http::{HeaderMap, HeaderValue};
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+use std::collections::VecDeque;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
+use tokio::sync::oneshot;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::error::ProtocolError;
 use tokio_tungstenite::tungstenite::protocol::frame::Frame;
@@ -67,7 +69,13 @@ pub enum ReceiveError {
 }
 
 /// An open WebSocket.
-pub struct WebSocket(WebSocketStream<Counted>);
+pub struct WebSocket {
+    stream: WebSocketStream<Counted>,
+    /// The number of the latest ping.
+    pings: u64,
+    /// Who waits for the pong with which number.
+    awaited: VecDeque<(u64, oneshot::Sender<()>)>,
+}
 
 impl WebSocket {
     /// Wraps a stream after its handshake. `reserve` is asked each time the read buffer grows to a new size.
@@ -83,7 +91,8 @@ impl WebSocket {
             .max_frame_size(Some(max_message))
             .max_message_size(Some(max_message));
         let stream = Counted { stream, unparsed: 0, reserved: READ_BUFFER, reserve };
-        WebSocket(WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await)
+        let stream = WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await;
+        WebSocket { stream, pings: 0, awaited: VecDeque::new() }
     }
 
     /// Waits for the next text or binary message, and responds to pings meanwhile. Cancel-safe.
@@ -94,22 +103,31 @@ impl WebSocket {
         /// Bytes of the header of a client's control frame.
         const CONTROL_HEADER: usize = 6;
         loop {
-            let message = self.0.next().await.ok_or(ReceiveError::Closed)?.map_err(|error| match error {
-                Error::Capacity(_) => {
-                    ReceiveError::TooLarge(self.0.get_config().max_message_size.unwrap_or(0))
-                }
-                Error::Io(error) if error.kind() == io::ErrorKind::OutOfMemory => ReceiveError::NoMemory,
-                Error::Io(_) | Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => {
-                    ReceiveError::Closed
-                }
-                error => ReceiveError::Invalid(error.to_string()),
-            })?;
-            let unparsed = &mut self.0.get_mut().unparsed;
+            let message =
+                self.stream.next().await.ok_or(ReceiveError::Closed)?.map_err(|error| match error {
+                    Error::Capacity(_) => {
+                        ReceiveError::TooLarge(self.stream.get_config().max_message_size.unwrap_or(0))
+                    }
+                    Error::Io(error) if error.kind() == io::ErrorKind::OutOfMemory => ReceiveError::NoMemory,
+                    Error::Io(_) | Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => {
+                        ReceiveError::Closed
+                    }
+                    error => ReceiveError::Invalid(error.to_string()),
+                })?;
+            let unparsed = &mut self.stream.get_mut().unparsed;
             if message.is_text() || message.is_binary() {
                 *unparsed = 0;
                 return Ok(message.into_data());
             }
             *unparsed = unparsed.saturating_sub(CONTROL_HEADER + message.len());
+            if let Message::Pong(payload) = message
+                && let Ok(number) = payload[..].try_into().map(u64::from_be_bytes)
+            {
+                // A client may respond only to the latest of several pings.
+                while let Some((_, waiter)) = self.awaited.pop_front_if(|(ping, _)| *ping <= number) {
+                    let _ = waiter.send(());
+                }
+            }
         }
     }
 
@@ -138,7 +156,7 @@ impl WebSocket {
                 part = [prefix, &part].concat().into();
             }
             let frame = Frame::message(part, OpCode::Data(kind), message.is_empty());
-            self.0.send(Message::Frame(frame)).await.map_err(io::Error::other)?;
+            self.stream.send(Message::Frame(frame)).await.map_err(io::Error::other)?;
             if message.is_empty() {
                 return Ok(());
             }
@@ -146,12 +164,25 @@ impl WebSocket {
         }
     }
 
+    /// Sends a ping. [`WebSocket::receive`] signals `pong` when the client has responded, and so has read all earlier
+    /// messages.
+    ///
+    /// # Errors
+    /// As [`WebSocket::send`].
+    pub async fn ping(&mut self, pong: oneshot::Sender<()>) -> io::Result<()> {
+        self.pings += 1;
+        self.awaited.retain(|(_, waiter)| !waiter.is_closed());
+        self.awaited.push_back((self.pings, pong));
+        let payload = Bytes::copy_from_slice(&self.pings.to_be_bytes());
+        self.stream.send(Message::Ping(payload)).await.map_err(io::Error::other)
+    }
+
     /// Sends an unsolicited pong, which keeps proxies from timing out and needs no response.
     ///
     /// # Errors
     /// As [`WebSocket::send`].
     pub async fn keep_alive(&mut self) -> io::Result<()> {
-        self.0.send(Message::Pong(Bytes::new())).await.map_err(io::Error::other)
+        self.stream.send(Message::Pong(Bytes::new())).await.map_err(io::Error::other)
     }
 
     /// Sends a close frame, then discards input until the client closes: unread input would reset the connection.
@@ -160,8 +191,8 @@ impl WebSocket {
     /// As [`WebSocket::send`].
     pub async fn close(&mut self, code: u16, reason: &str) -> io::Result<()> {
         let reason = reason[..reason.floor_char_boundary(MAX_REASON)].into();
-        self.0.close(Some(CloseFrame { code: code.into(), reason })).await.map_err(io::Error::other)?;
-        let stream = &mut self.0.get_mut().stream;
+        self.stream.close(Some(CloseFrame { code: code.into(), reason })).await.map_err(io::Error::other)?;
+        let stream = &mut self.stream.get_mut().stream;
         stream.shutdown().await?;
         tokio::io::copy(stream, &mut tokio::io::sink()).await.map(drop)
     }
