@@ -1,12 +1,24 @@
-//! The y-websocket and hocuspocus messages of editors.
+//! The y-websocket and hocuspocus messages of editors, and the messages about cursors between nodes.
 
 use bytes::Bytes;
-use numax_live::hocuspocus::{Address, Request};
-use numax_live::{Frame, Receipts};
+use numax_live::hocuspocus::{Address, FrameKind, Request};
+use numax_live::{Frame, Presence, Receipts, Sender};
+use std::time::Instant;
 
-/// Reads the input in both protocols.
+/// Reads the input in all three protocols.
 pub(crate) fn frame(input: Bytes) -> bool {
+    between_nodes(input.clone());
     y_websocket(input.clone()) | hocuspocus(input)
+}
+
+/// Whatever another node sends, editors receive only valid states.
+fn between_nodes(input: Bytes) {
+    let (now, mut position) = (Instant::now(), 0);
+    let mut presence = Presence::new(Box::new(Some), now);
+    presence.receive(Sender::default(), input, now).unwrap();
+    while let Some(message) = presence.read(0, &mut position) {
+        assert!(matches!(Frame::decode(message), Ok(Frame::Cursors(_))));
+    }
 }
 
 /// A reply goes to the address that the message came from, and one message earns at most one receipt.
@@ -15,9 +27,9 @@ fn hocuspocus(input: Bytes) -> bool {
     assert_eq!([&address.encode()[..], &payload].concat(), input);
     assert!(!address.document().is_empty());
     let request = Request::decode(&payload);
-    let Ok(Request::Frame { is_sync_response }) = request else { return request.is_ok() };
+    let Ok(Request::Frame(kind)) = request else { return request.is_ok() };
     let Ok(frame) = Frame::decode(payload.clone()) else { return false };
-    assert_eq!(is_sync_response, matches!(frame, Frame::SyncResponse(_)));
+    assert_eq!(kind == FrameKind::SyncResponse, matches!(frame, Frame::SyncResponse(_)));
     let mut receipts = Receipts::default();
     receipts.count(&Frame::SyncRequest(input));
     receipts.count(&Frame::SyncResponse(Bytes::new()));
@@ -33,7 +45,7 @@ fn y_websocket(input: Bytes) -> bool {
     assert_eq!(Frame::decode(frame.encode()).unwrap(), frame);
     if let Frame::Cursors(cursors) = frame {
         let named =
-            Frame::Cursors(cursors.into_iter().filter_map(|cursor| cursor.named("\"Ada\"")).collect());
+            Frame::Cursors(cursors.into_iter().filter_map(|cursor| cursor.named("\"Ada\"").ok()).collect());
         assert_eq!(Frame::decode(named.encode()).unwrap(), named);
     }
     true

@@ -50,14 +50,24 @@ pub enum Request {
     /// `2 0 [token] [version]`: opens the document, or renews its token. The token may be empty.
     Token(Bytes),
     /// The payload is a [`Frame`](crate::Frame), as in y-websocket.
-    Frame {
-        /// Whether it is a [`SyncResponse`](crate::Frame::SyncResponse).
-        is_sync_response: bool,
-    },
+    Frame(FrameKind),
     /// `5 [text]`: a message for the hooks of a hocuspocus server.
     Stateless,
     /// `7`: closes the document.
     Close,
+}
+
+/// What the first bytes of a [`Frame`](crate::Frame) say about it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FrameKind {
+    /// A sync request. Provider 2 begins with one if it has no token.
+    SyncRequest,
+    /// A sync response.
+    SyncResponse,
+    /// An update, or an invalid sync message.
+    Update,
+    /// Awareness states, or a query for them.
+    Presence,
 }
 
 impl Request {
@@ -67,8 +77,10 @@ impl Request {
     /// If it is truncated or of an unknown type.
     pub fn decode(payload: &Bytes) -> Result<Request, CodecError> {
         match payload[..] {
-            [0, 1, ..] => Ok(Request::Frame { is_sync_response: true }),
-            [0 | 1 | 3, ..] => Ok(Request::Frame { is_sync_response: false }),
+            [0, 0, ..] => Ok(Request::Frame(FrameKind::SyncRequest)),
+            [0, 1, ..] => Ok(Request::Frame(FrameKind::SyncResponse)),
+            [0, ..] => Ok(Request::Frame(FrameKind::Update)),
+            [1 | 3, ..] => Ok(Request::Frame(FrameKind::Presence)),
             [2, 0, ..] => Reader::new(payload.slice(2..)).bytes("token", MAX_TOKEN).map(Request::Token),
             [5, ..] => Ok(Request::Stateless),
             [7, ..] => Ok(Request::Close),

@@ -2,11 +2,17 @@
 
 #![forbid(unsafe_code)]
 
+mod cursor;
 mod frame;
 pub mod hocuspocus;
+mod peer;
 mod presence;
 mod receipts;
+mod table;
 
-pub use frame::{Cursor, Frame};
+pub use cursor::{Cursor, Dropped, MAX_STATE, RawCursor};
+pub use frame::Frame;
+pub use peer::Sender;
 pub use presence::Presence;
 pub use receipts::Receipts;
+pub use table::Reserve;

@@ -6,14 +6,30 @@ use crate::session::{Session, SessionError, no_memory};
 use arc_swap::ArcSwap;
 use bytes::Bytes;
 use numax_limits::{Reservation, metered};
+use numax_replica::Seldom;
+use std::sync::Arc;
+use tokio::sync::Semaphore;
+
+/// Bytes of all cursors of a module. They also count as its memory, and this limit leaves the rest of that for edits.
+const CURSOR_BYTES: usize = 64 << 20;
+
+/// Bytes that a cursor takes beside its message.
+const CURSOR_OVERHEAD: usize = 512;
 
 pub(super) struct Context {
     pub(super) runtime: Runtime,
     /// Of the module's latest version.
     pub(super) grant: ArcSwap<ModuleGrant>,
+    cursor_bytes: Arc<Semaphore>,
+    pub(super) dropped_cursors: Seldom,
 }
 
 impl Context {
+    pub(super) fn new(runtime: Runtime, grant: Arc<ModuleGrant>) -> Context {
+        let cursor_bytes = Arc::new(Semaphore::new(CURSOR_BYTES));
+        Context { runtime, grant: grant.into(), cursor_bytes, dropped_cursors: Seldom::default() }
+    }
+
     /// Runs `work` with a new session. Its CPU time counts for the module.
     pub(super) async fn run<F: Future>(&self, work: impl FnOnce(Session) -> F) -> F::Output {
         let (session, meter) = self.runtime.host_session(self.grant.load_full());
@@ -48,14 +64,21 @@ impl Context {
         let bytes = message.into();
         Ok(Bytes::from_owner(Counted { _memory: self.reserve(bytes.len())?, bytes }))
     }
+
+    /// The same for a cursor, which also counts towards [`CURSOR_BYTES`].
+    pub(super) fn counted_cursor(&self, bytes: Bytes) -> Option<Bytes> {
+        let size = bytes.len() + CURSOR_OVERHEAD;
+        let share = self.cursor_bytes.clone().try_acquire_many_owned(size.try_into().ok()?).ok()?;
+        Some(Bytes::from_owner(Counted { _memory: (share, self.reserve(size).ok()?), bytes }))
+    }
 }
 
-struct Counted {
+struct Counted<M> {
     bytes: Bytes,
-    _memory: Reservation,
+    _memory: M,
 }
 
-impl AsRef<[u8]> for Counted {
+impl<M> AsRef<[u8]> for Counted<M> {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }

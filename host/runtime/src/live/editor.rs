@@ -3,6 +3,7 @@
 use super::channel::{Next, Reader};
 use super::close::Close;
 use super::confirmer::Confirmer;
+use super::cursors::Cursors;
 use super::hub::Hub;
 use super::room::Room;
 use super::transport::Transport;
@@ -12,8 +13,8 @@ use bytes::Bytes;
 use futures_util::future::OptionFuture;
 use numax_crdt::text::EditError;
 use numax_crdt::{Key, Kind};
-use numax_live::hocuspocus::{Address, Reply, Request};
-use numax_live::{Cursor, Frame};
+use numax_live::hocuspocus::{Address, FrameKind, Reply, Request};
+use numax_live::{Dropped, Frame, RawCursor};
 use numax_replica::{Draft, DraftError, WriterId};
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,14 +29,15 @@ const DRAIN_TIME: Duration = Duration::from_secs(2);
 /// A Yjs update without edits.
 const EMPTY_UPDATE: &[u8] = &[0, 0];
 
+const WRONG_URL: &str =
+    "this URL is one y-websocket document; hocuspocus connects to the path before /* in http.yjs";
+
 pub(crate) struct Editor {
     access: Edit,
     room: Arc<Room>,
     updates: Reader,
-    cursors: Reader,
-    connection: u64,
-    /// The first Yjs client that the connection has announced. It can move no other cursor.
-    yjs_client: Option<u64>,
+    cursors: Cursors,
+    has_received: bool,
     /// Of the client's latest edit, which need not be sent back.
     writer: Option<WriterId>,
     /// Whether the client owes the response to a sync request.
@@ -46,16 +48,16 @@ pub(crate) struct Editor {
 
 impl Editor {
     /// Joins the document, asks for the client's edits, and sends the current cursors.
+    /// A hocuspocus provider gets both after its own sync request.
     pub(crate) async fn join(hub: &Hub, access: Edit, client: &mut Transport) -> Result<Editor, Close> {
         let room = hub.room(&access.key).await?;
-        let (updates, cursors, connection) = (room.updates.reader(), room.cursors.reader(), rand::random());
+        let (updates, cursors) = (room.updates.reader(), Cursors::new(room.clone()));
         let mut editor = Editor {
             access,
             room,
             updates,
             cursors,
-            connection,
-            yjs_client: None,
+            has_received: false,
             writer: None,
             is_syncing: false,
             confirmer: client.is_hocuspocus().then(Box::default),
@@ -64,8 +66,8 @@ impl Editor {
             client.send_binary(Reply::Authenticated { write: editor.access.write }.encode()).await?;
         } else {
             editor.request_sync(hub, client).await?;
+            editor.cursors.start(client).await?;
         }
-        editor.send_cursors(hub, client).await?;
         Ok(editor)
     }
 
@@ -118,11 +120,7 @@ impl Editor {
             Some(Next::Missed) => Box::pin(self.send_diff(hub, None, Frame::Update, client)).await?,
             None => {}
         }
-        match self.cursors.take(Some(self.connection)) {
-            Some(Next::Event(cursor)) => client.send_binary(cursor).await,
-            Some(Next::Missed) => self.send_cursors(hub, client).await,
-            None => Ok(()),
-        }
+        self.cursors.send_next(client).await
     }
 
     /// Handles a message of the client.
@@ -132,15 +130,26 @@ impl Editor {
         message: Bytes,
         client: &mut Transport,
     ) -> Result<(), Close> {
+        let may_be_hocuspocus = !std::mem::replace(&mut self.has_received, true) && !client.is_hocuspocus();
+        if RawCursor::is_message(&message) {
+            match RawCursor::split(message.clone()) {
+                Ok(cursors) => self.cursors.receive(&cursors, &self.access.name),
+                Err(_) if may_be_hocuspocus && opens_hocuspocus(message) => {
+                    return Err(Close::new(Close::INVALID, WRONG_URL));
+                }
+                Err(error) => self.room.log_dropped(&Dropped::Unreadable(error)),
+            }
+            return Ok(());
+        }
         let frame = Frame::decode(message.clone()).map_err(|error| {
-            let reason = match Address::split(message).and_then(|(_, payload)| Request::decode(&payload)) {
-                Ok(Request::Token(_)) => "this URL is one y-websocket document; hocuspocus connects to the path before /* in http.yjs".to_owned(),
-                _ => format!("not a y-websocket message: {error}"),
-            };
-            Close::new(Close::INVALID, reason)
+            match may_be_hocuspocus && opens_hocuspocus(message) {
+                true => Close::new(Close::INVALID, WRONG_URL),
+                false => Close::new(Close::INVALID, format!("not a y-websocket message: {error}")),
+            }
         })?;
         if matches!(frame, Frame::SyncResponse(_)) {
             self.is_syncing = false;
+            self.cursors.end_handshake();
         }
         match &frame {
             Frame::SyncRequest(vector) => {
@@ -148,6 +157,7 @@ impl Editor {
                 if client.is_hocuspocus() {
                     // The provider expects a receipt for each of its requests. Its response earns that receipt.
                     self.request_sync(hub, client).await?;
+                    self.cursors.start(client).await?;
                 }
             }
             // A read-only client may have edits of others that have not reached this node yet.
@@ -181,8 +191,9 @@ impl Editor {
                 Err(error) if is_gap(&error) => self.request_sync(hub, client).await?,
                 result => result?,
             },
-            Frame::Cursors(cursors) => self.set_cursor(cursors),
-            Frame::CursorQuery => self.send_cursors(hub, client).await?,
+            // Handled above.
+            Frame::Cursors(_) => {}
+            Frame::CursorQuery => self.cursors.send_all(client).await?,
         }
         if let Some(confirmer) = &mut self.confirmer {
             confirmer.count(&frame);
@@ -196,19 +207,6 @@ impl Editor {
             Some(confirmer) if !self.is_syncing => confirmer.start(hub),
             _ => Ok(()),
         }
-    }
-
-    fn set_cursor(&mut self, cursors: &[Cursor]) {
-        self.yjs_client = self.yjs_client.or(cursors.first().map(|cursor| cursor.client));
-        let own = cursors.iter().find(|cursor| Some(cursor.client) == self.yjs_client);
-        if let Some(cursor) = own.and_then(|cursor| cursor.clone().named(&self.access.name)) {
-            self.room.set_cursor(cursor, Some(self.connection));
-        }
-    }
-
-    async fn send_cursors(&self, hub: &Hub, client: &mut Transport) -> Result<(), Close> {
-        let message = Frame::Cursors(self.room.presence().all()).encode();
-        client.send_binary(hub.context.counted(message)?).await
     }
 
     async fn request_sync(&mut self, hub: &Hub, client: &mut Transport) -> Result<(), Close> {
@@ -255,15 +253,10 @@ fn is_gap(error: &SessionError) -> bool {
     matches!(error, SessionError::Invalid(reason) if *reason == EditError::Missing.to_string())
 }
 
-impl Drop for Editor {
-    fn drop(&mut self) {
-        let removal =
-            self.yjs_client.and_then(|client| self.room.presence().removal(client, self.connection));
-        if let Some(removal) = removal {
-            self.room.set_cursor(removal, Some(self.connection));
-        }
-        self.room.wake.notify_one();
-    }
+/// Whether a hocuspocus provider could begin with this message.
+fn opens_hocuspocus(message: Bytes) -> bool {
+    let request = Address::split(message).and_then(|(_, payload)| Request::decode(&payload));
+    matches!(request, Ok(Request::Token(_) | Request::Frame(FrameKind::SyncRequest)))
 }
 
 /// Commits an update. One that exceeds a batch takes several turns, and becomes visible with the last.

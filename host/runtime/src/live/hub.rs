@@ -52,7 +52,7 @@ struct Recipients {
 
 impl Hub {
     pub(crate) fn new(runtime: &Runtime, grant: &Arc<ModuleGrant>) -> Hub {
-        let context = Arc::new(Context { runtime: runtime.clone(), grant: grant.clone().into() });
+        let context = Arc::new(Context::new(runtime.clone(), grant.clone()));
         let (recipients, inbox) = (Arc::<Recipients>::default(), runtime.backend().bus().inbox());
         let message_task = tokio::spawn(recipients.clone().deliver(inbox.clone(), context.clone()));
         Hub {
@@ -174,7 +174,7 @@ impl Recipients {
                 self.listeners.select(|topics| !topics.is_empty()).iter().for_each(|it| it.push(None, None));
             }
             if message.topic.starts_with(HOST_TOPICS) {
-                self.rooms.find(&message.topic).inspect(|room| room.receive(message.payload));
+                self.rooms.find(&message.topic).inspect(|room| room.receive(&message));
             } else {
                 let channels =
                     self.listeners.select(|topics| topics.iter().any(|it| it.matches(&message.topic)));

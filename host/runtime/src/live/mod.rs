@@ -1,13 +1,15 @@
 //! The data of live connections: feeds of rows, topics, and documents with their cursors.
 //!
 //! An event is serialized once, into a bounded `Channel`. Each connection has only a position in that channel, and reads
-//! the current state again if it falls behind. `serve::live` accepts the connections and asks the guest.
+//! the current state again if it falls behind. Cursors work alike, but only the latest state of each is kept.
+//! `serve::live` accepts the connections and asks the guest.
 
 mod changes;
 mod channel;
 mod close;
 mod confirmer;
 mod context;
+mod cursors;
 mod editor;
 mod feed;
 mod follower;
@@ -22,4 +24,4 @@ pub(crate) use editor::Editor;
 pub(crate) use follower::Follower;
 pub(crate) use hub::Hub;
 pub(crate) use rows::text;
-pub(crate) use transport::Transport;
+pub(crate) use transport::{Output, Transport};

@@ -6,23 +6,32 @@ use super::context::Context;
 use crate::bus::{HOST_TOPICS, Message};
 use bytes::Bytes;
 use numax_crdt::{Key, Kind};
-use numax_live::{Cursor, Frame, Presence};
+use numax_live::{Dropped, Frame, Presence};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
 /// The pause between two rounds of cursors to other nodes. Only a client's latest state is sent.
 const MIN_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Bytes of cursors in one round. A larger round is followed by a longer pause, so that one document takes at most about
+/// half of its module's rate of messages.
+const ROUND_BYTES: usize = 100 << 10;
+
+/// How long a new room waits for the cursors of other nodes, before its own editors can introduce any.
+const QUERY_TIME: Duration = Duration::from_millis(500);
 
 /// How often a quiet room expires its cursors.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(15);
 
 pub(super) struct Room {
     context: Arc<Context>,
+    key: Key,
     pub(super) updates: Arc<Channel>,
-    pub(super) cursors: Channel,
     presence: Mutex<Presence>,
+    /// Wakes the editors when the presence has changed.
+    pub(super) cursor_changes: watch::Sender<()>,
     /// Wakes the room's task.
     pub(super) wake: Notify,
     _subscription: Subscription,
@@ -46,67 +55,83 @@ impl Room {
             let event = notice.and_then(update).and_then(|update| memory.counted(update).ok());
             channel.push(event, notice.and_then(|notice| notice.applied.writer));
         });
-        let (cursors, presence, wake) = Default::default();
-        Room { context, updates, cursors, presence, wake, _subscription: subscription }
+        let wait = if context.runtime.backend().bus().is_clustered() { QUERY_TIME } else { Duration::ZERO };
+        let memory = context.clone();
+        let presence = Presence::new(Box::new(move |it| memory.counted_cursor(it)), Instant::now() + wait);
+        let (key, presence, (cursor_changes, wake)) = (key.clone(), presence.into(), Default::default());
+        Room { context, key, updates, presence, cursor_changes, wake, _subscription: subscription }
     }
 
+    /// Locks the presence. Changes go through [`Room::update`].
     pub(super) fn presence(&self) -> MutexGuard<'_, Presence> {
         self.presence.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Passes on a cursor from a connection or from another node, if it is new.
-    pub(super) fn set_cursor(&self, cursor: Cursor, connection: Option<u64>) {
-        if self.presence().apply(&cursor, connection, Instant::now()) {
-            self.cursors.push(self.context.counted(Frame::Cursors(vec![cursor]).encode()).ok(), connection);
-            if connection.is_some() {
-                self.wake.notify_one();
-            }
+    /// Changes the presence, and wakes the editors and the room's task if that gives them work.
+    pub(super) fn update<T>(&self, change: impl FnOnce(&mut Presence) -> T) -> T {
+        let mut presence = self.presence();
+        let before = presence.revision();
+        let result = change(&mut presence);
+        let (has_changed, is_busy) = (presence.revision() != before, presence.is_busy());
+        drop(presence);
+        if has_changed {
+            self.cursor_changes.send_replace(());
+        }
+        if is_busy {
+            self.wake.notify_one();
+        }
+        result
+    }
+
+    /// Logs that an awareness state was dropped, at most once in 10 s for the module.
+    pub(super) fn log_dropped(&self, reason: &Dropped) {
+        if let Some(count) = self.context.dropped_cursors.due(Instant::now()) {
+            let (grant, document) = (self.context.grant.load(), self.key.as_str().unwrap_or_default());
+            tracing::warn!(module = grant.name(), document, count, %reason, "dropped an awareness state");
         }
     }
 
     /// Handles a message on the room's topic.
-    pub(super) fn receive(&self, payload: Bytes) {
-        match Frame::decode(payload) {
-            Ok(Frame::Cursors(cursors)) => {
-                cursors.into_iter().for_each(|cursor| self.set_cursor(cursor, None))
-            }
-            Ok(Frame::CursorQuery) => {
-                self.presence().resend();
-                self.wake.notify_one();
-            }
-            _ => {}
+    pub(super) fn receive(&self, message: &Message) {
+        let (sender, payload) = ((message.node, message.module), message.payload.clone());
+        if let Err(reason) = self.update(|presence| presence.receive(sender, payload, Instant::now())) {
+            self.log_dropped(&reason);
         }
     }
 
     /// Sends this node's cursors to the other nodes until the last editor has left.
     pub(super) async fn run(mut self: Arc<Self>, topic: String) {
-        self.publish(&topic, Frame::CursorQuery).await;
+        self.publish(&topic, Frame::CursorQuery.encode()).await;
         loop {
             let _ = timeout(EXPIRY_INTERVAL, self.wake.notified()).await;
             self = match Arc::try_unwrap(self) {
-                Ok(empty) => return empty.publish_cursors(&topic).await,
+                Ok(empty) => {
+                    empty.publish_cursors(&topic, usize::MAX).await;
+                    return;
+                }
                 Err(shared) => shared,
             };
-            self.publish_cursors(&topic).await;
             self.updates.expire();
-            self.cursors.expire();
-            self.presence().expire(Instant::now());
-            sleep(MIN_INTERVAL).await;
+            self.update(|presence| presence.tick(Instant::now()));
+            let bytes = self.publish_cursors(&topic, ROUND_BYTES).await;
+            sleep(MIN_INTERVAL.mul_f64((bytes as f64 / ROUND_BYTES as f64).max(1.0))).await;
         }
     }
 
-    async fn publish_cursors(&self, topic: &str) {
-        let unsent = self.presence().take_unsent();
-        for cursor in unsent {
-            self.publish(topic, Frame::Cursors(vec![cursor])).await;
+    /// Publishes about `limit` bytes at most. Returns their number.
+    async fn publish_cursors(&self, topic: &str, limit: usize) -> usize {
+        let unsent = self.presence().take_unsent(limit);
+        let bytes = unsent.iter().map(Bytes::len).sum();
+        for payload in unsent {
+            self.publish(topic, payload).await;
         }
+        bytes
     }
 
-    async fn publish(&self, topic: &str, frame: Frame) {
+    async fn publish(&self, topic: &str, payload: Bytes) {
         let (backend, grant) = (self.context.runtime.backend(), self.context.grant.load_full());
         let Ok(node) = backend.node_id().await else { return };
-        let (bus, message) =
-            (backend.bus(), Message::new(node, grant.name(), topic.to_owned(), frame.encode()));
+        let (bus, message) = (backend.bus(), Message::new(node, grant.name(), topic.to_owned(), payload));
         if bus.is_clustered() {
             grant.pace_message(message.cost(), || bus.holds_back(message.module)).await;
         }

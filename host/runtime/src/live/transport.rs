@@ -10,7 +10,7 @@ use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout};
 
 /// How long a client has to take its close message.
@@ -26,6 +26,13 @@ pub(crate) struct Transport {
     is_within_event: bool,
 }
 
+/// What one document asks its hocuspocus socket to send.
+pub(crate) enum Output {
+    Payload(Bytes),
+    /// The sender is signalled when the client has responded.
+    Ping(oneshot::Sender<()>),
+}
+
 enum Protocol {
     WebSocket(Box<WebSocket>),
     EventStream(Box<dyn Io>),
@@ -33,7 +40,7 @@ enum Protocol {
     Hocuspocus {
         address: Arc<Address>,
         input: mpsc::Receiver<Bytes>,
-        output: mpsc::Sender<(Arc<Address>, Bytes)>,
+        output: mpsc::Sender<(Arc<Address>, Output)>,
     },
 }
 
@@ -49,7 +56,7 @@ impl Transport {
     pub(crate) fn hocuspocus(
         address: Arc<Address>,
         input: mpsc::Receiver<Bytes>,
-        output: mpsc::Sender<(Arc<Address>, Bytes)>,
+        output: mpsc::Sender<(Arc<Address>, Output)>,
     ) -> Transport {
         Transport::new(Protocol::Hocuspocus { address, input, output })
     }
@@ -102,6 +109,24 @@ impl Transport {
         self.send("", message, false).await
     }
 
+    /// Sends a ping. The result is ready when the client has responded, which only [`Transport::receive`] notices.
+    pub(super) async fn ping(&mut self) -> Result<oneshot::Receiver<()>, Close> {
+        let (sender, pong) = oneshot::channel();
+        self.send_ping(sender).await.map(|()| pong)
+    }
+
+    /// The same with a given sender. Pages do not see pings, so a ping does not count as a keep-alive.
+    pub(crate) async fn send_ping(&mut self, pong: oneshot::Sender<()>) -> Result<(), Close> {
+        match &mut self.protocol {
+            Protocol::WebSocket(socket) => socket.ping(pong).await?,
+            Protocol::Hocuspocus { address, output, .. } => {
+                drop(output.send((address.clone(), Output::Ping(pong))).await)
+            }
+            Protocol::EventStream(_) => {}
+        }
+        Ok(())
+    }
+
     /// Only an event stream sends the `prefix`.
     async fn send(&mut self, prefix: &str, message: Bytes, is_text: bool) -> Result<(), Close> {
         self.last_sent = Instant::now();
@@ -109,7 +134,7 @@ impl Transport {
             Protocol::WebSocket(socket) => socket.send(message, is_text).await?,
             // If the socket has closed, `receive` reports that after the last queued edit.
             Protocol::Hocuspocus { address, output, .. } => {
-                drop(output.send((address.clone(), message)).await)
+                drop(output.send((address.clone(), Output::Payload(message))).await)
             }
             Protocol::EventStream(stream) => {
                 self.is_within_event = true;

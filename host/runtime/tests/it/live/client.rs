@@ -70,7 +70,7 @@ impl Connection {
                         Message::Close(Some(close)) => {
                             return Err((close.code.into(), close.reason.to_string()));
                         }
-                        Message::Pong(_) => {}
+                        Message::Ping(_) | Message::Pong(_) => {}
                         // The keep-alive of editors.
                         Message::Binary(bytes) if bytes[..] == [1, 1, 0] => {}
                         message => return Ok(message.into_data()),

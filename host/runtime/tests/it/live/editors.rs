@@ -4,14 +4,14 @@ use super::client::{Connection, UPGRADE, open, start};
 use crate::node::{Elsewhere, Node, key};
 use crate::server::Server;
 use bytes::Bytes;
-use numax_live::{Cursor, Frame};
+use numax_live::Frame;
 use yrs::sync::{Message, SyncMessage};
 use yrs::updates::{decoder::Decode, encoder::Encode};
 use yrs::{Doc, GetString, ReadTxn, Text, Transact, Update};
 
-struct Editor {
+pub struct Editor {
     doc: Doc,
-    socket: Connection,
+    pub socket: Connection,
 }
 
 /// Appends to the text, and returns the update.
@@ -22,19 +22,19 @@ fn append(doc: &Doc, chunk: &str) -> Bytes {
     transaction.encode_update_v1().into()
 }
 
-fn stored(node: &Node) -> String {
+pub fn stored(node: &Node) -> String {
     node.draft().text_read(&key("paper")).unwrap()
 }
 
 impl Editor {
-    async fn join(server: &Server, path: &str, doc: Doc) -> Editor {
+    pub async fn join(server: &Server, path: &str, doc: Doc) -> Editor {
         let mut editor = Editor { doc, socket: open(server, path, UPGRADE).await };
         editor.sync().await;
         editor
     }
 
     /// When this returns, the server has handled all earlier messages.
-    async fn sync(&mut self) {
+    pub async fn sync(&mut self) {
         let vector = self.doc.transact().state_vector();
         self.send(SyncMessage::SyncStep1(vector)).await;
         while !matches!(self.step().await, Message::Sync(SyncMessage::SyncStep2(_))) {}
@@ -59,7 +59,7 @@ impl Editor {
         message
     }
 
-    async fn write(&mut self, chunk: &str) {
+    pub async fn write(&mut self, chunk: &str) {
         self.send(SyncMessage::Update(append(&self.doc, chunk).into())).await;
     }
 
@@ -123,7 +123,6 @@ async fn bad_input_closes_only_its_connection_and_changes_nothing() {
     let doc = Doc::new();
     let (first, second) = (append(&doc, "first"), append(&doc, "second"));
     let own_parent = Bytes::from_static(&[1, 1, 1, 0, 7, 0, 1, 0, 1, 0]);
-    let cursor = Cursor { client: 1, clock: 1, state: Some("{".to_owned()) };
     for (message, code, reason) in [
         (Bytes::new(), 4400, "not a y-websocket message"),
         ("hello".into(), 4400, "not a y-websocket message"),
@@ -133,7 +132,6 @@ async fn bad_input_closes_only_its_connection_and_changes_nothing() {
         (Frame::SyncRequest("junk".into()).encode(), 4400, "state vector"),
         (Frame::SyncResponse(second).encode(), 4400, "builds on edits"),
         (Frame::Update(own_parent).encode(), 4400, "cycle"),
-        (Frame::Cursors(vec![cursor]).encode(), 4400, "awareness state"),
         (vec![0; (32 << 20) + 1].into(), 4413, "33554432 bytes"),
     ] {
         let mut socket = open(&server, "doc", UPGRADE).await;
@@ -176,38 +174,4 @@ async fn a_read_only_client_follows_and_is_closed_when_it_types() {
     assert_eq!(viewer.socket.closed().await.0, 4403);
     Editor::join(&server, "view", viewer.doc).await.sync().await;
     assert_eq!(stored(&node), "text");
-}
-
-#[tokio::test]
-async fn cursors_cross_nodes_with_the_guests_name_and_are_never_logged() {
-    let mut nodes = [Node::new(), Node::elsewhere()];
-    for (from, to) in [(0, 1), (1, 0)] {
-        let (mut link, bus) = (nodes[from].bus.outgoing(), nodes[to].bus.clone());
-        tokio::spawn(async move {
-            while let Some(message) = link.recv().await {
-                bus.deliver(&message);
-            }
-        });
-    }
-    let servers = [start(&nodes[0]).await, start(&nodes[1]).await];
-    let cursor = |client, state: Option<&str>| {
-        Frame::Cursors(vec![Cursor { client, clock: 1, state: state.map(str::to_owned) }]).encode()
-    };
-    let mut here = Editor::join(&servers[0], "doc", Doc::new()).await;
-    here.socket.send(cursor(7, Some(r#"{"user":{"name":"forged"}}"#))).await;
-    here.socket.send(cursor(8, Some("{}"))).await;
-    here.sync().await;
-    let mut there = open(&servers[1], "view", UPGRADE).await;
-    there.receive().await.unwrap();
-    let named = cursor(7, Some(r#"{"user":{"name":"Ada"}}"#));
-    let mut message = there.receive().await.unwrap();
-    assert_eq!(message, named);
-    drop(here);
-    while message == named {
-        message = there.receive().await.unwrap();
-    }
-    assert_eq!(message, cursor(7, None));
-    for node in &mut nodes {
-        assert!(node.pending().await.is_empty());
-    }
 }

@@ -4,3 +4,4 @@ mod access;
 mod client;
 mod editors;
 mod feeds;
+mod presence;
