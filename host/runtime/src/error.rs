@@ -289,18 +289,23 @@ pub enum RunError {
     Trap(String),
     /// The guest used up its CPU quota.
     #[error(
-        "the guest used up its CPU quota of {quota:?}; raise cpu_ms_per_run under [quotas] in its policy"
+        "the guest used up its CPU quota of {quota:?}; raise cpu_ms_per_run under [quotas] in its policy{stack}"
     )]
     CpuQuota {
         /// The burst that a call may burn.
         quota: Duration,
+        /// The guest's WebAssembly frames, innermost first, each after `; at `. Empty if no guest code was running.
+        stack: String,
     },
     /// The guest used up its CPU quota in a deterministic run, where instructions stand for time.
     #[error(
         "the guest used up the instructions that its CPU quota stands for, a million for each millisecond; raise \
-         cpu_ms_per_run under [quotas] in its policy"
+         cpu_ms_per_run under [quotas] in its policy{stack}"
     )]
-    Fuel,
+    Fuel {
+        /// The guest's frames, as in [`RunError::CpuQuota`].
+        stack: String,
+    },
     /// The guest asked for more memory than it may have.
     #[error("the guest's memory would pass {limit} MiB; raise memory_max_mb under [quotas] in its policy")]
     Memory {

@@ -131,7 +131,7 @@ impl ModuleGrant {
     pub(crate) fn count_trap(&self, error: &RunError) {
         let [cpu, memory, handles, denied, guest] = &self.module.counters.traps;
         let counter = match error {
-            RunError::CpuQuota { .. } | RunError::Fuel => cpu,
+            RunError::CpuQuota { .. } | RunError::Fuel { .. } => cpu,
             RunError::Memory { .. } => memory,
             RunError::Handles { .. } => handles,
             RunError::Denied(_) => denied,

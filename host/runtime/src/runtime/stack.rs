@@ -14,10 +14,14 @@ const MAX_SYMBOL: usize = 1024;
 
 /// A trap in one line: its cause first, then the guest's stack from the inside out.
 pub(super) fn describe(error: &wasmtime::Error) -> String {
+    format!("{}{}", error.root_cause(), stack(error))
+}
+
+/// The guest's stack at a trap, innermost frame first, with [`FRAME`] before each frame.
+pub(super) fn stack(error: &wasmtime::Error) -> String {
     let frames = error.downcast_ref::<WasmBacktrace>().map(WasmBacktrace::frames).unwrap_or_default();
     let own = frames.iter().map(frame).skip_while(|name| is_of_panic(name));
-    let parts: Vec<_> = [error.root_cause().to_string()].into_iter().chain(own).collect();
-    parts.join(FRAME)
+    own.flat_map(|name| [FRAME.to_owned(), name]).collect()
 }
 
 /// Whether a frame is one of the ten between a panic of Rust and its trap, which are always the same.

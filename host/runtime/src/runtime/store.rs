@@ -1,6 +1,6 @@
 //! Making stores, and making sense of how a call in one ended.
 
-use super::stack::describe;
+use super::stack::{describe, stack};
 use super::{Runtime, too_many_instances};
 use crate::deterministic::FUEL_PER_MS;
 use crate::error::RunError;
@@ -124,7 +124,10 @@ fn cause(error: wasmtime::Error, module: &Module) -> RunError {
     }
     if error.downcast_ref::<Trap>() == Some(&Trap::OutOfFuel) {
         module.grant().exceeded(Quota::Cpu);
-        return RunError::Fuel;
+        return RunError::Fuel { stack: stack(&error) };
+    }
+    if let Some(&RunError::CpuQuota { quota, .. }) = error.downcast_ref() {
+        return RunError::CpuQuota { quota, stack: stack(&error) };
     }
     if matches!(error.downcast_ref(), Some(ResourceTableError::Full)) {
         module.grant().exceeded(Quota::Handles);

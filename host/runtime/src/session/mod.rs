@@ -410,7 +410,8 @@ impl Session {
 
     pub(crate) fn out_of_cpu(&self, quota: Duration) -> RunError {
         self.grant.exceeded(Quota::Cpu);
-        RunError::CpuQuota { quota }
+        // The stack is known only when the trap has left the guest.
+        RunError::CpuQuota { quota, stack: String::new() }
     }
 
     /// Finds out whether the turn may add to a batch of so many bytes.

@@ -134,7 +134,9 @@ async fn instructions_stand_for_processor_time() {
     for name in ["one", "two"] {
         let (ended, log, _) = run(1, &dir.path().join(name), &policy, "spin", &USUAL).await;
         let error = ended.unwrap_err();
-        assert!(matches!(error, RunError::Fuel) && error.to_string().contains("cpu_ms_per_run"), "{error}");
+        let text = error.to_string();
+        assert!(matches!(error, RunError::Fuel { .. }) && text.contains("cpu_ms_per_run"), "{text}");
+        assert!(text.contains("in its policy; at ") && text.contains("::main"), "{text}");
         logs.push(log);
     }
     assert_eq!(logs[0], logs[1]);

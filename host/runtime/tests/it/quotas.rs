@@ -350,6 +350,22 @@ async fn calls_in_a_row_without_a_loop_are_held_to_the_quota() {
 }
 
 #[tokio::test]
+async fn a_cpu_quota_trap_names_the_function_that_was_running() {
+    for body in ["(loop (br 0))", "(loop (drop (call $now)) (br 0))"] {
+        let text = format!(
+            r#"(module (import "nx" "time_now" (func $now (result i64))) (memory (export "memory") 1)
+                (func $endless {body}) (func $outer (export "run") (call $endless)))"#
+        );
+        let policy = policy("capabilities.time = true\nquotas.cpu_ms_per_run = 8");
+        let (node, engine) = (Node::new(), new_engine(10));
+        let artifact = Artifact::new(wat::parse_str(text).unwrap(), policy, ModuleOptions::default());
+        let module = artifact.unwrap().load(&engine).unwrap();
+        let error = Runtime::new(engine, node.backend()).run_command(&module).await.unwrap_err();
+        assert!(error.to_string().ends_with("in its policy; at endless; at outer"), "{error}");
+    }
+}
+
+#[tokio::test]
 async fn what_a_guest_computes_before_it_is_first_interrupted_counts() {
     let text = r#"(module (import "nx" "time_now" (func $now (result i64))) (memory (export "memory") 3000)
         (func (export "run") (memory.fill (i32.const 0) (i32.const 1) (i32.const 196000000)) (drop (call $now))))"#;
