@@ -1,22 +1,15 @@
 package numax
 
 import (
-	"crypto/rand"
 	"fmt"
 	"time"
+
+	"numax.dev/sdk/internal/clock"
 )
 
-// ID is an id that sorts by time. It needs random = true and time = true in the policy.
-func ID() string {
-	now := time.Now()
-	if now.UnixMilli() == 0 {
-		// The clock of a module that may not read it stands still: its ids would not sort, and be stored like that for good.
-		panic("denied: time = true")
-	}
-	var random [10]byte
-	rand.Read(random[:])
-	return fmt.Sprintf("%s%x", IDAt(now), random)
-}
+// ID is a new id. Ids sort by time, and each is greater than the earlier ones of its instance. It needs random = true and
+// time = true in the policy.
+func ID() string { return clock.NewID() }
 
 // IDAt is the bound of a range: ids made since then come after it.
 func IDAt(t time.Time) string { return fmt.Sprintf("%012x", t.UnixMilli()) }

@@ -195,15 +195,19 @@ func Follow(values Named) error {
 	return numax_runtime_live.Follow(family, keys, false)
 }
 
-// inTurn leaves room for ten writes for each item.
+// inTurn is the most items that InTurns puts into one turn.
 const inTurn = 1000
 
-// InTurns gives the items, such as those of slices.All, with a commit after every 1,000: for work that is more than one turn
-// holds.
+// InTurns gives the items, such as those of slices.All, for work that is too large for one turn. It commits before an item if the
+// turn has used half of any limit, and after every 1,000 items. So one item may use up to half of each limit. A commit releases
+// the turn's locks.
 func InTurns[K, V any](items iter.Seq2[K, V]) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		count := 0
 		for k, v := range items {
+			if numax_runtime_turn.Usage() >= 50 {
+				numax_runtime_turn.Commit()
+			}
 			if !yield(k, v) {
 				return
 			}

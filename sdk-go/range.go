@@ -15,7 +15,7 @@ type Range struct {
 	Prefix, After, Before string
 	// Backwards is from the end to the beginning.
 	Backwards bool
-	// Limit is how many at most; 0 for no such limit.
+	// Limit is how many at most; 0 means no limit.
 	Limit uint32
 }
 

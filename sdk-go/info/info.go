@@ -11,3 +11,6 @@ func Grants() []string { return numax_runtime_info.Grants() }
 
 // Node is the id of the node that it runs on.
 func Node() (string, error) { return numax_runtime_info.Node() }
+
+// ClientAddress is the IP address of the request's client, as the node or its trusted proxy saw it. It is empty outside a request.
+func ClientAddress() string { return numax_runtime_info.ClientAddress().SomeOr("") }

@@ -6,6 +6,7 @@
 package numaxtest
 
 import (
+	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -26,13 +27,23 @@ type Node struct {
 	guest  guest.Registered
 	memory *memory.Node
 	links  []*Node
+
+	env     map[string]string
+	maxBody int
 }
 
 // New is an empty node that runs this program: New(t, main).
-func New(t testing.TB, main func()) *Node {
+func New(t testing.TB, main func(), options ...Option) *Node {
+	n := &Node{t: t, memory: memory.New(), env: map[string]string{}, maxBody: 16 << 20}
+	for _, option := range options {
+		option(n)
+	}
 	guest.Here = guest.Registered{}
-	main()
-	n := &Node{t: t, guest: guest.Here, memory: memory.New()}
+	func() {
+		defer n.setEnv()()
+		main()
+	}()
+	n.guest = guest.Here
 	n.guest.Asks = nil // a test calls what was registered by itself
 	n.handle(n.guest.Begin)
 	return n
@@ -45,7 +56,14 @@ func (n *Node) ID() string { return n.memory.ID }
 func (n *Node) HTTP(method, target, body string, headers ...string) *httptest.ResponseRecorder {
 	n.t.Helper()
 	recorder := httptest.NewRecorder()
+	if len(body) > n.maxBody {
+		http.Error(recorder, "the request's body is too large", http.StatusRequestEntityTooLarge)
+		return recorder
+	}
 	request := httptest.NewRequest(method, target, strings.NewReader(body))
+	if len(body) > smallBody {
+		request.Body = io.NopCloser(io.MultiReader(io.LimitReader(request.Body, smallBody), arrival{}, request.Body))
+	}
 	for pair := range slices.Chunk(headers, 2) {
 		request.Header.Set(pair[0], pair[1])
 	}
@@ -54,11 +72,26 @@ func (n *Node) HTTP(method, target, body string, headers ...string) *httptest.Re
 		n.t.Fatal("main has not called onhttp.Handle")
 	}
 	n.Turn(func() error {
-		n.memory.Serving = true
+		n.memory.BeginRequest(request.Method)
+		defer n.memory.EndRequest()
 		answer.Serve(handler, request, sink{recorder, n.t})
 		return nil
 	})
 	return recorder
+}
+
+// Concurrently calls f(0) to f(count-1) concurrently; f usually calls HTTP. Each request has its own turns and locks. They are
+// interleaved in a fixed order that exposes races, and only one runs at a time. Watchers, subscribers and linked nodes get the
+// writes when all calls have returned.
+//
+// The node cannot see time.Sleep, so use numax.Sleep. A handler must not wait for another request through a mutex or a channel,
+// nor call numax while its own goroutines do.
+func (n *Node) Concurrently(count int, f func(i int)) {
+	n.t.Helper()
+	if n.memory.IsConcurrent() {
+		n.t.Fatal("Concurrently cannot be nested on one node")
+	}
+	n.Turn(func() error { n.memory.Concurrently(count, f); return nil })
 }
 
 // sink puts an answer into a recorder.
@@ -72,17 +105,22 @@ func (s sink) Head(status int, header http.Header) {
 		memory.Here.Rollback()
 	}
 	memory.Here.Commit()
-	memory.Here.Serving = false
+	memory.Here.BeginResponse()
 	maps.Copy(s.Header(), header)
 	s.WriteHeader(status)
 }
 
 func (s sink) Write(p []byte) error {
+	memory.Here.Commit()
 	_, err := s.ResponseRecorder.Write(p)
 	return err
 }
 
-func (s sink) Flush() error { s.ResponseRecorder.Flush(); return nil }
+func (s sink) Flush() error {
+	memory.Here.Commit()
+	s.ResponseRecorder.Flush()
+	return nil
+}
 
 func (s sink) Finish(complete bool) {
 	s.t.Helper()
@@ -111,8 +149,9 @@ func (n *Node) Turn(f func() error) { n.t.Helper(); n.turn(f, true) }
 // Deny denies these families: "sets".
 func (n *Node) Deny(families ...string) { n.memory.Denied = append(n.memory.Denied, families...) }
 
-// At sets the node's clock, which decides which of concurrent writes is the later one.
-func (n *Node) At(now time.Time) { n.memory.Now = func() time.Time { return now } }
+// At stops the node's clock at this time; only numax.Sleep advances it. The module reads it through numax.Now and numax.ID, and it
+// decides which of two concurrent writes wins. It does not move time.Now, timers or deadlines.
+func (n *Node) At(now time.Time) { n.memory.At(now) }
 
 // Sync links two nodes: they exchange what they have, and from now on everything at once.
 func (n *Node) Sync(other *Node) {
@@ -147,16 +186,30 @@ func (n *Node) handle(f func() error) { n.t.Helper(); n.turn(f, false) }
 
 func (n *Node) take(from *Node) { n.Turn(func() error { n.memory.Merge(from.memory); return nil }) }
 
+// call runs f with the node's settings. Concurrently keeps its transport for all of its tasks.
+func (n *Node) call(f func() error) error {
+	defer n.setEnv()()
+	if !n.memory.IsConcurrent() {
+		defer watchRequests()()
+	}
+	return f()
+}
+
 // turn runs f, and then what hears of its doings.
 func (n *Node) turn(f func() error, heard bool) {
 	n.t.Helper()
 	memory.Here = n.memory
-	n.memory.Commit()
-	if err := f(); err != nil {
+	if !n.memory.IsConcurrent() {
+		n.memory.Commit()
+	}
+	if err := n.call(f); err != nil {
 		n.memory.Rollback()
 		n.t.Error(err)
 	}
 	n.memory.Commit()
+	if n.memory.IsConcurrent() {
+		return
+	}
 	changes, messages := n.memory.News()
 	if len(changes) > 0 {
 		if heard {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"reflect"
+	"slices"
 
 	_ "numax.dev/sdk/internal/bind/exports/http"
 	"numax.dev/sdk/internal/bind/numax_runtime_turn"
@@ -31,7 +32,8 @@ func Handle(h http.Handler) {
 
 // Func is a handler that answers with what it returns: a string as text, []byte as it is, nil with 204, anything else as JSON. An
 // error takes back what the turn wrote: one of Fail is that answer; a refused call is answered with 403, 400, 429 or 503; any
-// other error with 500, and its text goes to the log. For HTML and other types there is http.HandlerFunc.
+// other error with 500. Every error is logged, except one of Fail with a status below 500. For HTML and other types there is
+// http.HandlerFunc.
 type Func func(r *http.Request) (any, error)
 
 // ServeHTTP is that of http.Handler.
@@ -59,7 +61,7 @@ func (f Func) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		body.Truncate(max(body.Len()-1, 0)) // the encoder ends with a line feed
 	}
 	if err != nil {
-		fail(w, err)
+		fail(w, r, err)
 		return
 	}
 	w.Write(body.Bytes())
@@ -78,24 +80,36 @@ func Fail(status int, message string) error { return &httpError{status, message}
 var statuses = map[error]int{call.ErrInvalid: 400, call.ErrQuota: 429, call.ErrUnavailable: 503}
 
 // fail answers with the first error that says what to answer.
-func fail(w http.ResponseWriter, err error) {
+func fail(w http.ResponseWriter, r *http.Request, err error) {
 	numax_runtime_turn.Rollback()
 	var answer *httpError
 	var refused *call.Error
 	switch {
 	case errors.As(err, &answer):
 	case errors.Is(err, call.ErrDenied):
-		fmt.Fprintln(os.Stderr, err)
 		answer = &httpError{http.StatusForbidden, "denied"}
 	case errors.As(err, &refused):
 		answer = &httpError{statuses[refused.Kind], refused.Error()}
 	default:
 		answer = &httpError{http.StatusInternalServerError, "internal error"}
 	}
-	if answer.status >= http.StatusInternalServerError {
-		fmt.Fprintln(os.Stderr, err)
+	if !isDeliberate(err) {
+		fmt.Fprintf(os.Stderr, "%s %s: %v\n", r.Method, r.URL.EscapedPath(), err)
 	}
 	http.Error(w, answer.message, answer.status)
+}
+
+// isDeliberate reports whether an error consists only of refusals by Fail. One that is joined with them must not be lost.
+func isDeliberate(err error) bool {
+	switch err := err.(type) {
+	case *httpError:
+		return err.status < http.StatusInternalServerError
+	case interface{ Unwrap() error }:
+		return isDeliberate(err.Unwrap())
+	case interface{ Unwrap() []error }:
+		return !slices.ContainsFunc(err.Unwrap(), func(part error) bool { return !isDeliberate(part) })
+	}
+	return false
 }
 
 // Query is a parameter of the query as a number or a text, or what stands for it when there is none. The error is a 400.

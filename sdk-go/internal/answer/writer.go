@@ -2,13 +2,16 @@
 package answer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"runtime/debug"
 	"strconv"
 
+	"numax.dev/sdk/info"
 	"numax.dev/sdk/turn"
 )
 
@@ -44,7 +47,8 @@ type writer struct {
 
 // Serve answers a request with h. A panic is logged, and answered with 500 as long as nothing has been sent.
 func Serve(h http.Handler, r *http.Request, to Sink) {
-	r.RemoteAddr = "0.0.0.0:0" // wasi:http does not say who asks, and middleware fails on what is no address
+	// The host gives no port, and middleware fails on an address without one.
+	r.RemoteAddr = net.JoinHostPort(cmp.Or(info.ClientAddress(), "0.0.0.0"), "0")
 	w := newWriter(to, r.Method == http.MethodHead)
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()

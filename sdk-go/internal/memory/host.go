@@ -6,7 +6,10 @@ import (
 	"crypto/rand"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
+	"time"
+	"unicode"
 
 	cluster "numax.dev/sdk/internal/bind/numax_runtime_cluster"
 	common "numax.dev/sdk/internal/bind/numax_runtime_common"
@@ -24,6 +27,7 @@ import (
 	sets "numax.dev/sdk/internal/bind/numax_runtime_sets"
 	turn "numax.dev/sdk/internal/bind/numax_runtime_turn"
 	"numax.dev/sdk/internal/call"
+	"numax.dev/sdk/internal/clock"
 	"numax.dev/sdk/internal/wit/types"
 )
 
@@ -51,14 +55,33 @@ func single[T any](f func(key, entry string) T) func(string) T {
 
 var noYjs = &call.Error{Kind: call.ErrUnavailable, Detail: "a node in memory has no Yjs updates; test with numax run"}
 
-func follow(name, keys string) {
+// follow checks a live call. named is what it adds to the connection, if anything.
+func follow(name, keys, named string) {
 	family(name).row(keys, "")
-	require(Here.Serving, "no request is being served")
+	names := Here.task.live
+	require(names != nil, "live calls work only in a GET request, before its response begins")
+	if named != "" {
+		named = fmt.Sprintf("%q", []string{name, keys, named})
+		require(names[named] || len(names) < maxLiveNames, "a connection can name %d keys and topics; use a pattern", maxLiveNames)
+		names[named] = true
+	}
+}
+
+func publish(topic string, payload []byte) {
+	family("messaging").row(topic, "")
+	require(len(topic) <= maxTopic, "a topic has at most %d bytes", maxTopic)
+	refused := func(r rune) bool { return r == '*' || r == '>' || unicode.IsSpace(r) || unicode.IsControl(r) }
+	valid := !slices.Contains(strings.Split(topic, "."), "") && !strings.ContainsFunc(topic, refused)
+	require(valid, "the topic %q has an empty segment, a space or a wildcard", topic)
+	require(len(payload) <= maxPayload, "a payload has at most %d bytes", maxPayload)
+	Here.task.turn.publish(len(payload))
+	Here.write(row{"messaging", topic}, "", append([]byte{}, payload...), Here.time())
 }
 
 // salted differs each time like the host's hashes, and protects nothing.
 func salted(password, salt string) string {
 	require(len(password) <= 4096, "a password has at most 4096 bytes")
+	Here.pause()
 	return fmt.Sprintf("$test$%s$%x", salt, password)
 }
 
@@ -116,21 +139,31 @@ func init() {
 	docs.Memory.Diff = func(string, types.Option[[]byte]) []byte { panic(noYjs) }
 	docs.Memory.ApplyUpdate = func(string, []byte) { panic(noYjs) }
 
-	// One call at a time runs on nodes in memory, so a lock is always free.
-	turn.Memory.LockHere = func(string) {}
+	turn.Memory.LockHere = func(name string) {
+		require(len(name) <= maxName, "a name has at most %d bytes", maxName)
+		Here.lock(lock{"lock", name})
+	}
 	turn.Memory.Commit = func() { Here.Commit() }
 	turn.Memory.Rollback = func() { Here.Rollback() }
+	turn.Memory.Usage = func() uint8 { return Here.task.turn.usage() }
 
-	messaging.Memory.Publish = func(topic string, payload []byte) {
-		require(len(payload) <= 64<<10, "a payload has at most 65536 bytes")
-		family("messaging").set(topic, "", payload)
+	clock.Now = func() time.Time { return Here.wallClock() }
+	clock.Sleep = func(d time.Duration) { Here.sleep(d) }
+	clock.NewID = func() string { return Here.ids.Next(Here.wallClock()) }
+
+	messaging.Memory.Publish = publish
+
+	live.Memory.Follow = func(family, keys string, _ bool) { follow(family, keys, "follow") }
+	live.Memory.Edit = func(key string, _ bool, _ string) { follow("docs", key, "") }
+	live.Memory.Listen = func(topics string, _ bool) { follow("messaging", topics, "listen") }
+	live.Memory.Recheck = func(family, key string, entry types.Option[string]) { follow(family, key, "recheck "+entry.SomeOr("")) }
+
+	info.Memory.ClientAddress = func() types.Option[string] {
+		if Here.task.client == "" {
+			return types.None[string]()
+		}
+		return types.Some(Here.task.client)
 	}
-
-	live.Memory.Follow = func(family, keys string, _ bool) { follow(family, keys) }
-	live.Memory.Edit = func(key string, _ bool, _ string) { follow("docs", key) }
-	live.Memory.Listen = func(topics string, _ bool) { follow("messaging", topics) }
-	live.Memory.Recheck = func(family, key string, _ types.Option[string]) { follow(family, key) }
-
 	info.Memory.Name = func() string { return "test" }
 	info.Memory.Grants = func() []string { return nil }
 	info.Memory.Node = func() string { return Here.ID }

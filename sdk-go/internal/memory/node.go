@@ -9,10 +9,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	changes "numax.dev/sdk/internal/bind/numax_runtime_changes"
 	messaging "numax.dev/sdk/internal/bind/numax_runtime_messaging"
+	"numax.dev/sdk/internal/clock"
 	"numax.dev/sdk/internal/wit/types"
 )
 
@@ -30,19 +32,24 @@ type write struct {
 	replaces     []*write
 }
 
+// defaultTime makes a default lose to every other write.
+const defaultTime = -1
+
 // Node is what a node holds.
 type Node struct {
 	ID            string
 	Denied, Peers []string
-	Now           func() time.Time
-	Serving       bool
 
 	log             []*write
 	committed, told int // how much of the log
 	rows            map[row]map[string][]*write
 	clock           int64
-	sizes           map[[3]string]int // what the turn has written, by family, key and entry
-	bytes           int
+	now             *time.Time // what a test has set
+	ids             *clock.IDs
+
+	task  *task      // the one that runs
+	queue []*task    // the others that have not finished, in order of arrival
+	mutex sync.Mutex // a handler's goroutines can send requests and sleep at the same time
 }
 
 // Here is the node that the functions of the host speak to.
@@ -53,21 +60,62 @@ var nodes, numbers int64
 // New is an empty node.
 func New() *Node {
 	nodes++
-	return &Node{ID: fmt.Sprintf("%064x", nodes), Now: time.Now, rows: map[row]map[string][]*write{}, sizes: map[[3]string]int{}}
+	return &Node{ID: fmt.Sprintf("%064x", nodes), rows: map[row]map[string][]*write{}, ids: &clock.IDs{}, task: newTask(0)}
 }
 
-// Commit ends a turn and begins another.
-func (n *Node) Commit() { n.committed, n.sizes, n.bytes = len(n.log), map[[3]string]int{}, 0 }
-
-// Rollback takes back what the turn wrote.
-func (n *Node) Rollback() {
-	kept := n.log[:n.committed]
-	n.log = nil
-	clear(n.rows)
-	for _, w := range kept {
-		n.apply(w)
+// At stops the node's clock at this time.
+func (n *Node) At(now time.Time) {
+	if now.Before(n.wallClock()) {
+		n.ids = &clock.IDs{}
 	}
-	n.Commit()
+	n.now = &now
+}
+
+func (n *Node) wallClock() time.Time {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	if n.now == nil {
+		return time.Now()
+	}
+	return *n.now
+}
+
+// sleep ends the turn, and advances a clock that was set.
+func (n *Node) sleep(d time.Duration) {
+	if d <= 0 {
+		return
+	}
+	end, deadline := n.wallClock().Add(d), time.Now().Add(d)
+	n.Wait()
+	time.Sleep(time.Until(deadline))
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	if n.now != nil && n.now.Before(end) {
+		n.now = &end
+	}
+}
+
+// suspend takes the uncommitted writes out of the log and the index.
+func (n *Node) suspend() []*write {
+	writes := slices.Clone(n.log[n.committed:])
+	n.log = n.log[:n.committed]
+	for _, w := range slices.Backward(writes) {
+		if n.rows[w.row][w.entry] = w.replaces; w.replaces == nil {
+			delete(n.rows[w.row], w.entry)
+		}
+	}
+	return writes
+}
+
+// resume repeats suspended writes on top of what other turns have committed since.
+func (n *Node) resume(writes []*write) {
+	for _, w := range writes {
+		if w.time != defaultTime {
+			n.write(w.row, w.entry, w.value, n.time())
+		} else if n.rows[w.row][w.entry] == nil {
+			n.write(w.row, w.entry, w.value, defaultTime)
+		}
+	}
 }
 
 func (n *Node) apply(w *write) {
@@ -84,7 +132,7 @@ func (n *Node) apply(w *write) {
 	}
 }
 
-func (n *Node) time() int64 { return max(n.clock, n.Now().UnixMilli()) }
+func (n *Node) time() int64 { return max(n.clock, n.wallClock().UnixMilli()) }
 
 func (n *Node) write(r row, entry string, value []byte, time int64) {
 	numbers++
@@ -102,6 +150,7 @@ func (n *Node) Merge(other *Node) {
 			n.apply(w)
 		}
 	}
+	n.committed = len(n.log)
 }
 
 // position is a new one in a list, between two neighbours; "" is none.

@@ -18,8 +18,6 @@ import (
 	"numax.dev/sdk/internal/wit/types"
 )
 
-const maxName, maxValue, maxPage, maxOperations, maxBytes = 8 << 10, 1 << 20, 10_000, 10_000, 4 << 20
-
 // require ends the call as invalid unless something is so: by a panic, which the bindings catch.
 func require(so bool, format string, values ...any) {
 	if !so {
@@ -44,11 +42,19 @@ func (f family) row(key, entry string) map[string][]*write {
 func (f family) write(key, entry string, value []byte, time int64) {
 	f.row(key, entry)
 	require(len(value) <= maxValue, "a value has at most %d bytes", maxValue)
-	slot, own := [3]string{string(f), key, entry}, len(key)+len(entry)+len(value)
-	before, again := Here.sizes[slot]
-	total := Here.bytes - before + own
-	require(total <= maxBytes && (again || len(Here.sizes) < maxOperations), "batch too large: write the rest in another turn")
-	Here.sizes[slot], Here.bytes = own, total
+	turn, at, bytes := Here.task.turn, slot{row{f, key}, entry}, operationBytes+len(key)+len(entry)+len(value)
+	var stored []byte
+	if writes := Here.rows[at.row][entry]; writes != nil {
+		stored = writes[0].value
+	}
+	switch {
+	case f == "counters" || f == "pn-counters":
+		turn.charge(slot{row: at.row}, cost{bytes: operationBytes + dotBytes + totalsBytes + len(key)})
+	case f == "local" || time == defaultTime:
+		turn.charge(at, cost{bytes: bytes})
+	case value != nil || !turn.forget(at):
+		turn.charge(at, cost{bytes + dotBytes, stored})
+	}
 	Here.write(row{f, key}, entry, value, time)
 }
 
@@ -70,7 +76,7 @@ func (f family) set(key, entry string, value []byte) {
 
 func (f family) setDefault(key, entry string, value []byte) {
 	if !f.contains(key, entry) {
-		f.write(key, entry, append([]byte{}, value...), -1)
+		f.write(key, entry, append([]byte{}, value...), defaultTime)
 	}
 }
 
@@ -157,13 +163,14 @@ func (f family) clear(key string, r bounds) bool {
 	return removeAll(f.namesIn(key, r), func(name string) { f.remove(key, name) })
 }
 
-// add counts: a counter has an entry for what each node added, and one for what it took away.
+// add counts: a counter has an entry for what each node added, and one for what it took away. Concurrent tasks have their own.
 func (f family) add(sign string) func(string, uint64) {
 	return func(key string, by uint64) {
-		total := new(big.Int).SetBytes(f.read(key, sign+Here.ID))
+		entry := fmt.Sprint(sign, Here.ID, Here.task.number)
+		total := new(big.Int).SetBytes(f.read(key, entry))
 		require(total.Add(total, new(big.Int).SetUint64(by)).IsUint64(), "a node counts up to 2^64-1")
 		if by > 0 {
-			f.set(key, sign+Here.ID, total.Bytes())
+			f.set(key, entry, total.Bytes())
 		}
 	}
 }
@@ -250,14 +257,23 @@ func docJSON(key string) string {
 	return string(encoded)
 }
 
+// hold makes the turn hold a document, from its first edit.
+func hold(key string) {
+	doc.row(key, "")
+	Here.lock(lock{"document", key})
+}
+
 func clearDoc(key string) {
+	hold(key)
 	for part := range positions(key) {
 		setText(key, part, "")
 	}
 }
 
 func splice(key, part string, start, end int, chunk string) {
-	require(len(chunk) <= maxValue, "an edit has at most %d bytes", maxValue)
+	if chunk != "" || start < end {
+		Here.task.turn.edit(key, len(chunk))
+	}
 	taken := slices.Concat([]string{""}, positions(key)[part], []string{""})
 	for _, at := range taken[start+1 : end+1] {
 		Here.write(row{doc, key}, at+" "+part, nil, Here.time())
@@ -271,6 +287,7 @@ func splice(key, part string, start, end int, chunk string) {
 
 // edit splices by UTF-16 units.
 func edit(key, part string, index, length uint32, chunk string) {
+	hold(key)
 	ends := []int{0}
 	for i, character := range []rune(text(key, part)) {
 		ends = append(ends, ends[i]+utf16.RuneLen(character))
@@ -281,6 +298,7 @@ func edit(key, part string, index, length uint32, chunk string) {
 }
 
 func setText(key, part, value string) {
+	hold(key)
 	old, wanted, head, tail := []rune(text(key, part)), []rune(value), 0, 0
 	for head < min(len(old), len(wanted)) && old[head] == wanted[head] {
 		head++

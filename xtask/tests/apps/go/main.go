@@ -13,6 +13,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 	_ "time/tzdata"
@@ -20,6 +21,7 @@ import (
 	"numax.dev/sdk"
 	"numax.dev/sdk/fetch"
 	"numax.dev/sdk/onhttp"
+	"numax.dev/sdk/turn"
 )
 
 var up = os.Getenv("UPSTREAM")
@@ -65,6 +67,24 @@ var values = map[string]func() any{
 			return "aborted"
 		}
 		return text(answer, nil)
+	},
+	"ids": func() any {
+		ids := make([]string, 500)
+		for i := range ids {
+			ids[i] = numax.ID()
+		}
+		return slices.IsSorted(ids)
+	},
+	"in-turns": func() any {
+		held := numax.Map("cases:" + numax.ID())
+		for n := range numax.InTurns(slices.All(make([]int, 150))) {
+			must(0, errors.Join(turn.LockHere(fmt.Sprint(n)), held.Set(fmt.Sprint(n), "")))
+		}
+		count := 0
+		for range held.Entries(numax.Range{Limit: 0}) {
+			count++
+		}
+		return count
 	},
 	"emoji": func() any {
 		part := numax.Doc("cases:" + secure.Text()).Text()
@@ -116,6 +136,12 @@ func main() {
 	mux.Handle("/forward/", http.StripPrefix("/forward", proxy))
 	on("/client/{name}", func(_ http.ResponseWriter, r *http.Request) any { return clientCases[r.PathValue("name")]() })
 	on("/get", func(_ http.ResponseWriter, r *http.Request) any { return text(http.Get(r.FormValue("url"))) })
+	on("/address/{name}", func(_ http.ResponseWriter, r *http.Request) any {
+		return r.RemoteAddr + " " + r.PathValue("name") + " " + r.FormValue("q")
+	})
+	mux.Handle("/too-big", onhttp.Func(func(*http.Request) (any, error) {
+		return nil, numax.Map("cases:big").Set("value", make([]byte, 2<<20))
+	}))
 	on("/host", func(_ http.ResponseWriter, r *http.Request) any { return r.Host })
 	on("/header/{name}", func(_ http.ResponseWriter, r *http.Request) any {
 		return strings.Join(r.Header.Values(r.PathValue("name")), " | ")

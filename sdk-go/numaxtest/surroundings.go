@@ -1,0 +1,85 @@
+//go:build !wasm
+
+package numaxtest
+
+import (
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+
+	"numax.dev/sdk/internal/memory"
+)
+
+// Option configures a node in New.
+type Option func(*Node)
+
+// Env passes a setting, as `numax run --env` does. It is in the process's environment while the node runs main or a call.
+// Package variables are initialised before that.
+func Env(name, value string) Option { return func(n *Node) { n.env[name] = value } }
+
+// MaxBody is the node's http.max_body in bytes, instead of 16 MiB.
+func MaxBody(bytes int) Option { return func(n *Node) { n.maxBody = bytes } }
+
+// setEnv sets the node's settings until restore is called.
+func (n *Node) setEnv() (restore func()) {
+	var undo []func()
+	for name, value := range n.env {
+		if old, was := os.LookupEnv(name); was {
+			undo = append(undo, func() { os.Setenv(name, old) })
+		} else {
+			undo = append(undo, func() { os.Unsetenv(name) })
+		}
+		if err := os.Setenv(name, value); err != nil {
+			n.t.Errorf("the setting %q: %v", name, err)
+		}
+	}
+	return func() {
+		for _, f := range undo {
+			f()
+		}
+	}
+}
+
+// watchRequests makes each request through http.DefaultTransport end the turn, until restore is called.
+func watchRequests() (restore func()) {
+	original := http.DefaultTransport
+	standard, is := original.(*http.Transport)
+	if !is {
+		http.DefaultTransport = waiting{original}
+		return func() { http.DefaultTransport = original }
+	}
+	// Programs assert this type to clone it, so it stays. It asks Proxy once for each request.
+	proxy := standard.Proxy
+	standard.Proxy = func(request *http.Request) (*url.URL, error) {
+		memory.Here.Wait()
+		if proxy == nil {
+			return nil, nil
+		}
+		return proxy(request)
+	}
+	return func() { standard.Proxy = proxy }
+}
+
+type waiting struct{ http.RoundTripper }
+
+func (w waiting) RoundTrip(request *http.Request) (*http.Response, error) {
+	node := memory.Here
+	node.Wait()
+	response, err := w.RoundTripper.RoundTrip(request)
+	if memory.Here != node { // the test's transport has called another node
+		memory.Here = node
+	}
+	return response, err
+}
+
+// smallBody is how much of a request's body is there before the handler runs.
+const smallBody = 1 << 20
+
+// arrival separates that part from the rest: waiting for the rest ends the turn.
+type arrival struct{}
+
+func (arrival) Read([]byte) (int, error) {
+	memory.Here.Wait()
+	return 0, io.EOF
+}
