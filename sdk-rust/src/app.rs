@@ -1,7 +1,7 @@
 //! Apps of axum.
 
 use crate::Error;
-use crate::http::{Body, HttpError, Request, Result, StatusCode, body::part};
+use crate::http::{Body, HttpError, Request, Result, body::part, log, status_code};
 use ::axum::Router;
 use ::axum::body::{Bytes, HttpBody};
 use ::axum::response::IntoResponse;
@@ -19,17 +19,24 @@ struct TakeBack;
 impl IntoResponse for Error {
     fn into_response(self) -> ::axum::response::Response {
         let (status, text) = crate::http::parts(&self);
-        HttpError(status, text).into_response()
+        taking_back(status, text)
     }
 }
 
 impl<T: ToString> IntoResponse for HttpError<T> {
     fn into_response(self) -> ::axum::response::Response {
-        let status = StatusCode::from_u16(self.0).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let mut response = (status, self.1.to_string()).into_response();
-        response.extensions_mut().insert(TakeBack);
-        response
+        let text = self.1.to_string();
+        if self.0 >= 500 {
+            log::message(&text);
+        }
+        taking_back(self.0, text)
     }
+}
+
+fn taking_back(status: u16, text: String) -> ::axum::response::Response {
+    let mut response = (status_code(status), text).into_response();
+    response.extensions_mut().insert(TakeBack);
+    response
 }
 
 /// What a guest waits for, it waits for in the host: a future is ready when it is polled.

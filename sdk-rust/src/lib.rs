@@ -25,7 +25,7 @@
 //!
 //! A guest exports the handlers that [`on!`] names and nothing else. With handlers it is a library
 //! (`crate-type = ["cdylib"]`), built by `numax build`; a guest that does one thing and ends is an ordinary program with
-//! `fn main()`. Its settings are `std::env`.
+//! `fn main()`. It reads its settings with [`env()`].
 //!
 //! # Values
 //! A value is named, not opened: [`Counter`], [`PnCounter`], [`Register`], [`Map`], [`Set`], [`List`] and [`Doc`] are
@@ -70,6 +70,8 @@ mod host {
     pub(crate) use crate::bindings::imports::numax::runtime::*;
     #[cfg(not(target_arch = "wasm32"))]
     pub(crate) use crate::memory::*;
+    #[cfg(target_arch = "wasm32")]
+    pub(crate) use crate::system;
 }
 
 #[cfg(feature = "axum")]
@@ -81,6 +83,7 @@ mod error;
 pub mod handlers;
 #[cfg(feature = "http")]
 pub mod http;
+mod id;
 pub mod live;
 pub mod local;
 #[cfg(not(target_arch = "wasm32"))]
@@ -89,6 +92,8 @@ mod others;
 pub mod passwords;
 mod range;
 mod scalars;
+#[cfg(target_arch = "wasm32")]
+mod system;
 #[cfg(not(target_arch = "wasm32"))]
 pub mod test;
 pub mod turn;
@@ -104,8 +109,9 @@ pub use doc::{Doc, Docs, Part};
 pub use error::{Error, Result};
 #[doc(hidden)]
 pub use handlers::{Handlers, Outcome, told};
+pub use id::{id, id_at};
 pub use live::follow;
-pub use others::{id, id_at, info, peers, publish};
+pub use others::{env, info, now, peers, publish, sleep};
 pub use range::{Pages, Range};
 pub use scalars::{Counter, Counters, PnCounter, PnCounters, Register, Registers};
 #[cfg(feature = "json")]

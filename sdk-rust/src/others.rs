@@ -1,9 +1,8 @@
-//! What stands alone: messages, members, ids, and what a module may know of itself.
+//! What stands alone: messages, members, settings, the clock, and what a module may know of itself.
 
 use crate::{IntoValue, Peer, Result, host};
-use std::collections::hash_map::RandomState;
-use std::hash::{BuildHasher as _, Hasher as _};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::env::VarError;
+use std::time::{Duration, SystemTime};
 
 /// Sends a message to every module, here and on other nodes, that has subscribed to the topic. It leaves when the turn is
 /// committed, and not at all when the turn is taken back.
@@ -19,26 +18,28 @@ pub fn peers() -> Result<Vec<Peer>> {
     Ok(host::cluster::peers()?)
 }
 
-/// A new id: a text that sorts by time and that nobody else makes.
+/// A setting, as `std::env::var` reads it. A test can pass it to one node.
 ///
-/// # Panics
-/// Without `time = true` in the policy. The clock stands still then: ids would not sort, and be stored like that for good.
-pub fn id() -> String {
-    let now = SystemTime::now();
-    assert!(now > UNIX_EPOCH, "denied: time = true");
-    // Keys for hash tables: random, and never the same twice.
-    let random = || RandomState::new().build_hasher().finish();
-    format!("{}{:016x}{:04x}", id_at(now), random(), random() as u16)
+/// # Errors
+/// When it is not set, or the policy's `env` does not grant it.
+pub fn env(name: impl AsRef<str>) -> Result<String, VarError> {
+    host::system::var(name.as_ref())
 }
 
-/// What the ids of this time begin with: a bound for a [`Range`](crate::Range).
-pub fn id_at(time: SystemTime) -> String {
-    format!("{:012x}", time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis())
+/// `SystemTime::now()`, except that a test can set it.
+pub fn now() -> SystemTime {
+    host::system::now()
+}
+
+/// `std::thread::sleep`, which ends the turn. A test node sees only this function.
+pub fn sleep(duration: Duration) {
+    host::system::sleep(duration);
 }
 
 /// About this module and its node.
 pub mod info {
     use crate::{Result, host};
+    use std::net::IpAddr;
 
     /// The module's name.
     pub fn name() -> String {
@@ -56,5 +57,10 @@ pub mod info {
     /// `Unavailable` when the datastore, which holds it, cannot be opened.
     pub fn node() -> Result<String> {
         Ok(host::info::node()?)
+    }
+
+    /// The address of the request's client, as the node or its trusted proxy saw it. `None` outside a request.
+    pub fn client_address() -> Option<IpAddr> {
+        host::info::client_address()?.parse().ok()
     }
 }

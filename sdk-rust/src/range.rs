@@ -5,7 +5,8 @@ pub use crate::bindings::imports::numax::runtime::common::Range;
 use std::ops::RangeFull;
 use std::vec;
 
-/// Everything, as `..` is. The last ten are `Range { backwards: true, limit: 10, ..Range::default() }`.
+/// Everything, as `..` is. The last ten are `Range { backwards: true, limit: 10, ..Range::default() }`. A `limit` of 0
+/// means no limit.
 #[allow(clippy::derivable_impls, reason = "the type is generated")]
 impl Default for Range {
     fn default() -> Self {

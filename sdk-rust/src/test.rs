@@ -16,9 +16,14 @@
 
 use crate::handlers::Event;
 #[cfg(feature = "http")]
-use crate::http::{Body, IntoResponse, Request, Response};
-use crate::memory::node::{self, HERE, here, on, peer};
+use crate::http::{Body, IntoResponse, Request};
+use crate::id::Ids;
+use crate::memory::node::{self, HERE, World, here, on, peer};
+use crate::memory::scheduler;
+#[cfg(feature = "http")]
+use crate::memory::{self, http::serve};
 use crate::{Handlers, PeerState, turn};
+use std::panic::resume_unwind;
 use std::time::SystemTime;
 
 /// The answer of a handler to a request, as the host would have it made: status and body. [`Node::request`] takes and gives
@@ -39,47 +44,12 @@ fn text(answer: ::http::Response<Vec<u8>>) -> (u16, String) {
     (answer.status().as_u16(), String::from_utf8_lossy(answer.body()).into_owned())
 }
 
-/// Serves a request as the host does: what was written leaves with the answer, or is taken back.
-#[cfg(feature = "http")]
-fn serve(handle: impl FnOnce(Request) -> Response, request: Request) -> ::http::Response<Vec<u8>> {
-    turn::commit();
-    here(|node| node.serving = true);
-    let response = handle(request);
-    here(|node| node.serving = false);
-    if response.status().is_server_error() {
-        turn::rollback();
-    }
-    turn::commit();
-    let (head, body) = response.into_parts();
-    let body = body.read().expect("a body");
-    turn::commit();
-    ::http::Response::from_parts(head, body)
-}
-
-#[cfg(feature = "http")]
-type Server = Box<dyn FnMut(::http::Request<Vec<u8>>) -> Response>;
-
-#[cfg(feature = "http")]
-thread_local!(static SERVER: std::cell::RefCell<Option<Server>> = const { std::cell::RefCell::new(None) });
-
 /// Answers every [`fetch`](crate::http::fetch) of this test. Without it they are `Unavailable`.
 #[cfg(feature = "http")]
 pub fn on_fetch<T: IntoResponse>(mut answer: impl FnMut(::http::Request<Vec<u8>>) -> T + 'static) {
-    SERVER.set(Some(Box::new(move |request| answer(request).into_response())));
-}
-
-#[cfg(feature = "http")]
-pub(crate) fn send(
-    request: ::http::Request<Vec<u8>>,
-    _: std::time::Duration,
-) -> crate::Result<::http::Response<crate::Value>> {
-    turn::commit();
-    match SERVER.with_borrow_mut(|server| Some(server.as_mut()?(request))) {
-        Some(answer) => Ok(answer.map(|body| crate::Value(body.read().expect("a body")))),
-        None => Err(crate::Error::Unavailable(
-            "a node in memory has no network; see numax::test::on_fetch".into(),
-        )),
-    }
+    memory::http::set_server(move |request| {
+        Some(answer(request).into_response().map(|body| body.read().expect("a body")))
+    });
 }
 
 /// Takes from the module what its policy would grant of a family: `deny("counters")`.
@@ -95,7 +65,14 @@ pub struct Node(usize);
 impl Node {
     /// An empty node, on which the module has begun.
     pub fn new(handlers: &'static Handlers) -> Self {
+        Self::with_env(handlers, &[])
+    }
+
+    /// A new node with settings, as `numax run --env` passes them. The module reads them with [`env`](crate::env()).
+    /// `std::env::var` does not see them, because all tests share the process.
+    pub fn with_env(handlers: &'static Handlers, env: &[(&str, &str)]) -> Self {
         let node = Self(node::add(handlers));
+        on(node.0, |node| node.env = env.iter().map(|&(name, value)| (name.into(), value.into())).collect());
         node.hear(Event::Register);
         node.hear(Event::Init);
         node
@@ -115,6 +92,49 @@ impl Node {
         self.run(true, || serve(handle, request.map(Into::into)))
     }
 
+    /// Sets the node's `http.max_body` in bytes, instead of 16 MiB.
+    #[cfg(feature = "http")]
+    pub fn max_body(&self, bytes: usize) {
+        on(self.0, |node| node.max_body = Some(bytes));
+    }
+
+    /// Calls `f(0)` to `f(count - 1)` concurrently, and returns their results: `node.concurrently(3, |_| node.http(…))`.
+    ///
+    /// Each request has its own turns and locks. They are interleaved in a fixed order that exposes races. Watchers, subscribers
+    /// and linked nodes get the writes when all calls have returned. The node cannot see `std::thread::sleep`, so use
+    /// [`sleep`](crate::sleep).
+    ///
+    /// # Panics
+    /// When `f` panics, or calls this function on the same node.
+    pub fn concurrently<T: Send>(&self, count: usize, f: impl Fn(usize) -> T + Sync) -> Vec<T> {
+        assert!(!self.is_concurrent(), "concurrently cannot be nested on one node");
+        let (f, node) = (&f, self.0);
+        let run_tasks = || {
+            scheduler::begin(count);
+            std::thread::scope(|scope| {
+                #[cfg(feature = "http")]
+                let relay = memory::http::Relay::new();
+                let threads = Vec::from_iter((0..count).map(|index| {
+                    let world = World::current();
+                    #[cfg(feature = "http")]
+                    let server = relay.server();
+                    scope.spawn(move || {
+                        #[cfg(feature = "http")]
+                        memory::http::set_server(server);
+                        scheduler::run_task(world, node, index + 1, || f(index))
+                    })
+                }));
+                #[cfg(feature = "http")]
+                relay.run();
+                threads
+                    .into_iter()
+                    .map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
+                    .collect()
+            })
+        };
+        self.run(true, run_tasks)
+    }
+
     /// Does something there as one turn, which an error takes back.
     pub fn turn<T, E>(&self, f: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
         self.run(true, || f().inspect_err(|_| turn::rollback()))
@@ -125,9 +145,16 @@ impl Node {
         on(self.0, |node| node.timers.clone()).iter().for_each(|name| self.hear(Event::Tick(Some(name))));
     }
 
-    /// Sets the clock by which writes are compared.
+    /// Stops the node's clock at this time; only [`sleep`](crate::sleep) advances it. The module reads it through
+    /// [`now`](crate::now) and [`id`](crate::id()), and it decides which of two concurrent writes wins. It does not move
+    /// `SystemTime::now` or `Instant::now`.
     pub fn at(&self, time: SystemTime) {
-        on(self.0, |node| node.now = Some(time));
+        on(self.0, |node| {
+            if time < node.time() {
+                node.ids = Ids::default();
+            }
+            node.now = Some(time);
+        });
     }
 
     /// Takes from the module what its policy would grant of a family.
@@ -161,6 +188,10 @@ impl Node {
         }
     }
 
+    fn is_concurrent(&self) -> bool {
+        on(self.0, |node| node.task.number > 0)
+    }
+
     fn handlers(&self) -> &'static Handlers {
         on(self.0, |node| node.handlers).unwrap_or(&Handlers::NONE)
     }
@@ -178,10 +209,16 @@ impl Node {
     /// Runs `f`, and then what hears of its doings.
     fn run<T>(&self, heard: bool, f: impl FnOnce() -> T) -> T {
         HERE.set(self.0);
-        turn::commit();
+        let is_alone = !self.is_concurrent();
+        if is_alone {
+            turn::commit();
+        }
         let done = f();
+        HERE.set(self.0);
         turn::commit();
-        self.tell(heard);
+        if is_alone {
+            self.tell(heard);
+        }
         HERE.set(self.0);
         done
     }

@@ -6,7 +6,7 @@ use crate::{Result, host};
 /// read, decide and write with nobody in between. Other nodes are not asked.
 ///
 /// # Errors
-/// `Unavailable` after 10 s, and when two wait for each other.
+/// `Unavailable` after 10 s, and when two wait for each other. `Invalid` for more than 100 locks in one turn.
 pub fn lock_here(name: impl AsRef<str>) -> Result {
     Ok(host::turn::lock_here(name.as_ref())?)
 }
@@ -21,13 +21,19 @@ pub fn rollback() {
     host::turn::rollback();
 }
 
-/// Items that one turn takes: a tenth of what a batch holds, which leaves room for ten writes for each.
+/// How much the turn has used of its closest limit, in percent: operations, bytes, locks, messages or document edits.
+pub fn usage() -> u8 {
+    host::turn::usage()
+}
+
+/// The most items that [`in_turns`] puts into one turn.
 const IN_TURN: usize = 1000;
 
-/// The same items, with a commit after every 1,000: for loops that write more than one batch holds.
+/// The same items, for work that is too large for one turn. It commits before an item if the turn has used half of any limit,
+/// and after every 1,000 items. So one item may use up to half of each limit. A commit releases the turn's locks.
 pub fn in_turns<I: IntoIterator>(items: I) -> impl Iterator<Item = I::Item> {
     items.into_iter().enumerate().map(|(at, item)| {
-        if at > 0 && at % IN_TURN == 0 {
+        if (at > 0 && at % IN_TURN == 0) || usage() >= 50 {
             commit();
         }
         item

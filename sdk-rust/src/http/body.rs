@@ -4,6 +4,9 @@ use std::cell::{OnceCell, RefCell};
 use std::fmt;
 use std::io::{self, Read, Write};
 
+/// What of a body is read before the handler runs: waiting for a body ends a turn, and handlers are to have one.
+pub(crate) const READ_FIRST: usize = 1 << 20;
+
 type Writer = Box<dyn FnOnce(&mut dyn Write) -> io::Result<()>>;
 
 /// The body of a request or of an answer: bytes, and perhaps more of it that is still to come or to be written.
@@ -48,7 +51,7 @@ impl Body {
         self.rest.is_some() || self.writer.is_some()
     }
 
-    pub(super) fn write(self, out: &mut dyn Write) -> io::Result<()> {
+    pub(crate) fn write(self, out: &mut dyn Write) -> io::Result<()> {
         out.write_all(&self.bytes)?;
         if let Some(rest) = self.rest {
             io::copy(&mut rest.into_inner(), out)?;

@@ -3,7 +3,7 @@
 #[cfg(target_arch = "wasm32")]
 use super::outgoing::send;
 #[cfg(not(target_arch = "wasm32"))]
-use crate::test::send;
+use crate::memory::http::send;
 use crate::{Error, IntoValue, Result, Value};
 use std::time::Duration;
 

@@ -6,6 +6,7 @@
 
 pub(crate) mod body;
 mod fetch;
+pub(crate) mod log;
 #[cfg(target_arch = "wasm32")]
 mod outgoing;
 mod request;
@@ -16,9 +17,9 @@ mod wasi;
 pub use body::Body;
 pub use fetch::{Fetch, fetch};
 pub use request::RequestExt;
-#[cfg(feature = "axum")]
-pub(crate) use response::parts;
 pub use response::{HttpError, IntoResponse};
+#[cfg(feature = "axum")]
+pub(crate) use response::{parts, status_code};
 #[cfg(target_arch = "wasm32")]
 #[doc(hidden)]
 pub use wasi::serve;
@@ -40,6 +41,7 @@ pub type Result<T = Response> = std::result::Result<T, Box<dyn std::error::Error
 /// The answer of a handler.
 #[doc(hidden)]
 pub fn answer<T: IntoResponse>(handle: impl FnOnce(Request) -> Result<T>, request: Request) -> Response {
+    log::begin(&request);
     match handle(request) {
         Ok(answer) => answer.into_response(),
         Err(error) => {

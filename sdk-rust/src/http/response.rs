@@ -1,6 +1,6 @@
 //! What becomes an answer.
 
-use super::{Body, Response, StatusCode, header};
+use super::{Body, Response, StatusCode, header, log};
 use crate::Error;
 use std::error::Error as StdError;
 use std::fmt;
@@ -8,7 +8,7 @@ use std::fmt;
 /// An error that becomes this answer: `Err(HttpError(409, "not enough"))?`. What the turn wrote is taken back.
 ///
 /// An [`Error`] of this crate becomes the status that fits it: denied 403, invalid 400, quota 429, unavailable 503. Any other
-/// error is a 500, and its text goes to the log.
+/// error is a 500. Every error is logged with its causes, except an `HttpError` with a status below 500.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HttpError<T = &'static str>(pub u16, pub T);
 
@@ -83,37 +83,44 @@ impl<T: serde::Serialize> IntoResponse for crate::Json<T> {
 impl<T: IntoResponse> IntoResponse for (u16, T) {
     fn into_response(self) -> Response {
         let mut response = self.1.into_response();
-        *response.status_mut() = StatusCode::from_u16(self.0).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+        *response.status_mut() = status_code(self.0);
         response
     }
 }
 
 /// Status and text for the client of an error of numax. The line that the policy lacks is for the operator.
 pub(crate) fn parts(error: &Error) -> (u16, String) {
-    let (status, text) = match error {
-        Error::Invalid(_) => return (400, format!("{error}\n")),
-        Error::Quota(_) => return (429, format!("{error}\n")),
-        Error::Unavailable(_) => return (503, format!("{error}\n")),
-        Error::Denied(_) => (403, "denied\n"),
-        Error::Json(_) => (500, "internal error\n"),
-    };
-    eprintln!("{error}");
-    (status, text.to_owned())
+    log::error(error);
+    match error {
+        Error::Invalid(_) => (400, format!("{error}\n")),
+        Error::Quota(_) => (429, format!("{error}\n")),
+        Error::Unavailable(_) => (503, format!("{error}\n")),
+        Error::Denied(_) => (403, "denied\n".to_owned()),
+        Error::Json(_) => (500, "internal error\n".to_owned()),
+    }
 }
 
 /// The answer to an error.
 pub(super) fn of_error(error: &(dyn StdError + 'static)) -> Response {
+    let borrowed = error.downcast_ref().map(|error: &HttpError<&'static str>| error.0);
+    let status = borrowed.or(error.downcast_ref().map(|error: &HttpError<String>| error.0));
     if let Some(error) = error.downcast_ref() {
-        parts(error)
-    } else if let Some(HttpError::<&'static str>(status, text)) = error.downcast_ref() {
-        (*status, format!("{text}\n"))
-    } else if let Some(HttpError::<String>(status, text)) = error.downcast_ref() {
-        (*status, format!("{text}\n"))
-    } else {
-        eprintln!("{error}");
-        (500, "internal error\n".to_owned())
+        return parts(error).into_response();
     }
-    .into_response()
+    if status.is_none_or(|status| status >= 500) {
+        log::error(error);
+    }
+    status
+        .map_or((500, "internal error\n".to_owned()), |status| (status, format!("{error}\n")))
+        .into_response()
+}
+
+/// This status, or 500 if the number is not one.
+pub(crate) fn status_code(status: u16) -> StatusCode {
+    StatusCode::from_u16(status).unwrap_or_else(|_| {
+        log::message(&format!("{status} is not an HTTP status; responding with 500"));
+        StatusCode::INTERNAL_SERVER_ERROR
+    })
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Between `wasi:http` and the types of the crate `http`.
 
-use super::{Body, IntoResponse as _, Request, Response};
+use super::body::READ_FIRST;
+use super::{Body, IntoResponse as _, Request, Response, log};
 use crate::Handlers;
 use crate::bindings::imports::wasi::http::types as raw;
 use crate::bindings::imports::wasi::io::streams::{InputStream, OutputStream, StreamError};
@@ -8,9 +9,6 @@ use ::http::header::{CONTENT_LENGTH, HOST};
 use ::http::{HeaderName, Method};
 use std::cell::RefCell;
 use std::io::{self, Read, Write};
-
-/// What of a body is read before the handler runs: waiting for a body ends a turn, and handlers are to have one.
-const READ_FIRST: usize = 1 << 20;
 
 /// Bytes asked for at a time.
 const STEP: usize = 64 << 10;
@@ -132,7 +130,7 @@ fn send(out: raw::ResponseOutparam, answer: Response) {
     if let Ok(Err(e)) = sink.write().map(|stream| body.write(&mut Outgoing(stream))) {
         // Without its end the client sees that the body is not whole.
         crate::turn::rollback();
-        eprintln!("the answer was cut off: {e}");
+        log::message(&format!("the answer was cut off: {}", log::with_causes(&e)));
         return;
     }
     let _ = raw::OutgoingBody::finish(sink, None);

@@ -1,16 +1,26 @@
 //! numax:runtime in memory, for tests: the functions of the host, and no policy but what a test denies.
 
+#[cfg(feature = "http")]
+pub(crate) mod http;
+mod limits;
 pub(crate) mod node;
+pub(crate) mod scheduler;
+pub(crate) mod system;
 mod values;
 
 use crate::bindings::imports::numax::runtime::{common::Error, timers::Scope};
 use crate::{Peer, PeerState, Place, Range};
-use node::{HERE, Node, here, id, next_number, peer};
-use values::{Of, Page, check, each, fit, keys_in, page, pairs, require};
+use limits::{Kind, MAX_NAME, fit, require};
+use node::{HERE, here, id, next_number, peer};
+use values::{Of, Page, check, each, keys_in, page, pairs};
 
 type Result<T = ()> = std::result::Result<T, Error>;
 type Bytes = Vec<u8>;
 type Pairs<T> = Page<(String, T)>;
+
+const MAX_TOPIC: usize = 255;
+const MAX_PAYLOAD: usize = 64 << 10;
+const MAX_LIVE_NAMES: usize = 100;
 
 /// A module for each interface, with functions that can fail, as the bindings have them.
 macro_rules! interfaces {
@@ -100,11 +110,10 @@ interfaces! {
         apply_update(_key: &str, _update: &[u8]) -> () = no_yjs();
         keys(within: &Range) -> Page<String> = keys_in("docs", within).map(page);
     }
-    // Calls run one after the other on nodes in memory, so a lock is always free.
     turn {
-        lock_here(_name: &str) -> () = Ok(());
-        + pub fn commit() { here(Node::commit) }
-        + pub fn rollback() { here(Node::rollback) }
+        lock_here(name: &str) -> () = fit("a name", name.len(), MAX_NAME).and_then(|()| scheduler::lock(Kind::Lock, name));
+        + pub use super::scheduler::{commit, rollback};
+        + pub fn usage() -> u8 { here(|node| node.task.turn.usage()) }
     }
     // A test has them go off by itself.
     timers {
@@ -116,15 +125,13 @@ interfaces! {
     }
     messaging {
         subscribe(_topics: &str) -> () = Ok(());
-        publish(topic: &str, payload: &[u8]) -> () =
-            fit("a payload", payload.len(), 64 << 10).and_then(|()| Of("messaging", topic).set("", payload));
+        publish(topic: &str, payload: &[u8]) -> () = add_message(topic, payload);
     }
     live {
-        follow(family: &str, keys: &str, _news: bool) -> () =
-            check(family, keys, "").and(require(here(|node| node.serving), "no request is being served"));
-        edit(key: &str, _write: bool, _name: &str) -> () = follow("docs", key, false);
-        listen(topics: &str, _send: bool) -> () = follow("messaging", topics, false);
-        recheck(family: &str, key: &str, _entry: Option<&str>) -> () = follow(family, key, false);
+        follow(family: &str, keys: &str, _news: bool) -> () = add_live(family, keys, Some("follow"));
+        edit(key: &str, _write: bool, _name: &str) -> () = add_live("docs", key, None);
+        listen(topics: &str, _send: bool) -> () = add_live("messaging", topics, Some("listen"));
+        recheck(family: &str, key: &str, entry: Option<&str>) -> () = add_live(family, key, Some(&format!("recheck {entry:?}")));
     }
     cluster {
         peers() -> Vec<Peer> = Ok(here(|node| node.peers.iter().map(|other| peer(*other, PeerState::Alive)).collect()));
@@ -133,6 +140,7 @@ interfaces! {
         node() -> String = Ok(id(HERE.get()));
         + pub fn name() -> String { "test".to_owned() }
         + pub fn grants() -> Vec<String> { Vec::new() }
+        + pub fn client_address() -> Option<String> { here(|node| node.task.is_serving).then(|| "127.0.0.1".to_owned()) }
     }
     passwords {
         hash(password: &str) -> String = salted(password, &next_number().to_string());
@@ -143,6 +151,35 @@ interfaces! {
     }
 }
 
+fn add_message(topic: &str, payload: &[u8]) -> Result {
+    check("messaging", topic, "")?;
+    fit("a topic", topic.len(), MAX_TOPIC)?;
+    let is_refused = |c: char| c == '*' || c == '>' || c.is_whitespace() || c.is_control();
+    let is_valid = !topic.contains(is_refused) && !topic.split('.').any(str::is_empty);
+    require(is_valid, format_args!("the topic {topic:?} has an empty segment, a space or a wildcard"))?;
+    fit("a payload", payload.len(), MAX_PAYLOAD)?;
+    here(|node| {
+        node.task.turn.publish(payload.len())?;
+        node.write(("messaging", topic.to_owned()), "", Some(payload.into()), false);
+        Ok(())
+    })
+}
+
+/// Checks a `live` call. `call` names it if it counts towards the limit of a connection.
+fn add_live(family: &str, keys: &str, call: Option<&str>) -> Result {
+    check(family, keys, "")?;
+    here(|node| {
+        let outside =
+            || Error::Invalid("live calls work only in a GET request, before its response begins".into());
+        let names = node.task.live.as_mut().ok_or_else(outside)?;
+        let Some(name) = call.map(|call| format!("{call} {family} {keys}")) else { return Ok(()) };
+        let fits = names.len() < MAX_LIVE_NAMES || names.contains(&name);
+        require(fits, format_args!("a connection can name {MAX_LIVE_NAMES} keys and topics; use a pattern"))?;
+        names.insert(name);
+        Ok(())
+    })
+}
+
 fn no_yjs<T>() -> Result<T> {
     Err(Error::Unavailable("a node in memory has no Yjs updates; test with numax run".into()))
 }
@@ -150,5 +187,6 @@ fn no_yjs<T>() -> Result<T> {
 /// Differs each time like the host's hashes, and protects nothing.
 fn salted(password: &str, salt: &str) -> Result<String> {
     fit("a password", password.len(), 4096)?;
+    scheduler::pause();
     Ok(format!("$test${salt}${}", String::from_iter(password.bytes().map(|byte| format!("{byte:02x}")))))
 }

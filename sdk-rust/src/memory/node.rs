@@ -1,9 +1,12 @@
 //! A node in memory: a log of writes, and an index of those that are not replaced. See `docs/design/sdks.md`.
 
+use super::limits::{Lock, Turn};
+use crate::id::Ids;
 use crate::{Change, Handlers, Message, Peer, PeerState};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
-use std::rc::Rc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
 /// A family and a key.
@@ -21,6 +24,20 @@ pub(crate) struct Write {
     replaces: Vec<u32>,
 }
 
+/// One thread of control on a node: the test itself with the number 0, or one of its concurrent functions.
+#[derive(Default)]
+pub(crate) struct Task {
+    pub number: usize,
+    pub turn: Turn,
+    pub is_serving: bool,
+    /// What the `live` calls have named, until the response to a GET request begins.
+    pub live: Option<BTreeSet<String>>,
+    /// The uncommitted writes, while another task runs.
+    pub writes: Vec<Arc<Write>>,
+    pub wants: Option<Lock>,
+    pub is_waiting: bool,
+}
+
 #[derive(Default)]
 pub(crate) struct Node {
     /// Its place among the nodes of the test.
@@ -30,30 +47,72 @@ pub(crate) struct Node {
     pub timers: Vec<String>,
     pub denied: BTreeSet<String>,
     pub peers: BTreeSet<usize>,
-    pub serving: bool,
+    pub env: BTreeMap<String, String>,
+    /// The limit on a request's body that a test has set.
+    #[cfg(feature = "http")]
+    pub max_body: Option<usize>,
+    /// The task that runs.
+    pub task: Task,
+    /// The other tasks that have not finished, in order of arrival.
+    pub queue: Vec<Task>,
+    pub ids: Ids,
     /// The time that a test has set.
     pub now: Option<SystemTime>,
-    pub log: Vec<Rc<Write>>,
-    pub rows: BTreeMap<Row, BTreeMap<String, Vec<Rc<Write>>>>,
-    /// What the turn has written: by entry, and in all.
-    pub sizes: BTreeMap<(Row, String), usize>,
-    pub bytes: usize,
-    /// How much of the log is committed, and how much of it was told.
-    committed: usize,
+    pub log: Vec<Arc<Write>>,
+    pub rows: BTreeMap<Row, BTreeMap<String, Vec<Arc<Write>>>>,
+    /// For each uncommitted write, what its entry held before.
+    undo: Vec<Vec<Arc<Write>>>,
+    /// How much of the log was told.
     told: usize,
     clock: Option<SystemTime>,
 }
 
+/// The nodes of a test. The threads of its concurrent tasks share them.
+pub(crate) struct World {
+    nodes: Mutex<Vec<Node>>,
+    /// Signals that a node has started another task.
+    switched: Condvar,
+    numbers: AtomicU32,
+}
+
 thread_local! {
-    /// The nodes of a test. Each test runs on a thread of its own, and finds an empty one.
-    static NODES: RefCell<Vec<Node>> = RefCell::new(vec![Node::default()]);
-    /// The one that calls go to.
+    /// Each test runs on a thread of its own, and finds an empty node.
+    static WORLD: RefCell<Arc<World>> = RefCell::new(Arc::new(World {
+        nodes: Mutex::new(vec![Node::default()]),
+        switched: Condvar::new(),
+        numbers: AtomicU32::new(1),
+    }));
+    /// The node that calls go to.
     pub(crate) static HERE: Cell<usize> = const { Cell::new(0) };
-    static NUMBERS: Cell<u32> = const { Cell::new(1) };
+}
+
+impl World {
+    pub fn current() -> Arc<Self> {
+        WORLD.with_borrow(Arc::clone)
+    }
+
+    /// Makes these the nodes of this thread.
+    pub fn enter(self: Arc<Self>) {
+        WORLD.set(self);
+    }
+
+    pub fn notify(&self) {
+        self.switched.notify_all();
+    }
+
+    /// Wakes the task that the node has started, and blocks until it starts the one with this number.
+    pub fn wait_for_task(&self, node: usize, number: usize) {
+        self.notify();
+        drop(self.switched.wait_while(self.nodes(), |nodes| nodes[node].task.number != number));
+    }
+
+    fn nodes(&self) -> MutexGuard<'_, Vec<Node>> {
+        self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 pub(crate) fn on<T>(node: usize, f: impl FnOnce(&mut Node) -> T) -> T {
-    NODES.with_borrow_mut(|nodes| f(&mut nodes[node]))
+    WORLD.with_borrow(|world| f(&mut world.nodes()[node]))
 }
 
 pub(crate) fn here<T>(f: impl FnOnce(&mut Node) -> T) -> T {
@@ -61,13 +120,15 @@ pub(crate) fn here<T>(f: impl FnOnce(&mut Node) -> T) -> T {
 }
 
 pub(crate) fn add(handlers: &'static Handlers) -> usize {
-    let number = NODES.with_borrow(Vec::len);
-    NODES.with_borrow_mut(|nodes| nodes.push(Node { number, handlers: Some(handlers), ..Node::default() }));
+    let world = World::current();
+    let mut nodes = world.nodes();
+    let number = nodes.len();
+    nodes.push(Node { number, handlers: Some(handlers), ..Node::default() });
     number
 }
 
 pub(super) fn next_number() -> u32 {
-    NUMBERS.replace(NUMBERS.get() + 1)
+    WORLD.with_borrow(|world| world.numbers.fetch_add(1, Ordering::Relaxed))
 }
 
 pub(super) fn id(node: usize) -> String {
@@ -80,17 +141,40 @@ pub(crate) fn peer(node: usize, state: PeerState) -> Peer {
 }
 
 impl Node {
+    pub fn time(&self) -> SystemTime {
+        self.now.unwrap_or_else(SystemTime::now)
+    }
+
     pub fn commit(&mut self) {
-        (self.committed, self.sizes, self.bytes) = (self.log.len(), BTreeMap::new(), 0);
+        self.undo.clear();
+        self.task.turn = Turn::default();
     }
 
-    pub fn rollback(&mut self) {
-        self.rows.clear();
-        std::mem::take(&mut self.log).iter().take(self.committed).for_each(|write| self.apply(write));
-        self.commit();
+    /// Takes the uncommitted writes out of the log and the index.
+    pub fn suspend(&mut self) -> Vec<Arc<Write>> {
+        let writes = self.log.split_off(self.log.len() - self.undo.len());
+        for (write, before) in writes.iter().zip(self.undo.drain(..)).rev() {
+            let row = self.rows.entry(write.row.clone()).or_default();
+            if before.is_empty() {
+                row.remove(&write.entry);
+            } else {
+                row.insert(write.entry.clone(), before);
+            }
+        }
+        writes
     }
 
-    fn apply(&mut self, write: &Rc<Write>) {
+    /// Repeats suspended writes on top of what other turns have committed since.
+    pub fn resume(&mut self, writes: &[Arc<Write>]) {
+        for write in writes {
+            let default = write.time.is_none();
+            if !default || self.writes(&write.row, &write.entry).is_empty() {
+                self.write(write.row.clone(), &write.entry, write.value.clone(), default);
+            }
+        }
+    }
+
+    fn apply(&mut self, write: &Arc<Write>) {
         self.log.push(write.clone());
         self.clock = self.clock.max(write.time);
         let row = self.rows.entry(write.row.clone()).or_default();
@@ -103,13 +187,14 @@ impl Node {
     }
 
     /// Takes what another node's log has and this one has not.
-    pub fn merge(&mut self, log: &[Rc<Write>]) {
+    pub fn merge(&mut self, log: &[Arc<Write>]) {
         let seen: BTreeSet<_> = self.log.iter().map(|write| write.number).collect();
         let replicated = log.iter().filter(|write| !["local", "messaging"].contains(&write.row.0));
         replicated.filter(|write| !seen.contains(&write.number)).for_each(|write| self.apply(write));
+        self.commit();
     }
 
-    fn writes(&self, row: &Row, entry: &str) -> &[Rc<Write>] {
+    fn writes(&self, row: &Row, entry: &str) -> &[Arc<Write>] {
         self.rows.get(row).and_then(|row| row.get(entry)).map_or(&[], Vec::as_slice)
     }
 
@@ -118,10 +203,11 @@ impl Node {
     }
 
     pub fn write(&mut self, row: Row, entry: &str, value: Option<Vec<u8>>, default: bool) {
-        let time = if default { None } else { self.clock.max(self.now.or(Some(SystemTime::now()))) };
+        let time = if default { None } else { self.clock.max(Some(self.time())) };
         let replaces = self.writes(&row, entry).iter().map(|write| write.number).collect();
+        self.undo.push(self.writes(&row, entry).to_vec());
         let (entry, node, number) = (entry.to_owned(), self.number, next_number());
-        self.apply(&Rc::new(Write { row, entry, value, node, time, number, replaces }));
+        self.apply(&Arc::new(Write { row, entry, value, node, time, number, replaces }));
     }
 
     /// The changes and messages that nobody was told of yet.

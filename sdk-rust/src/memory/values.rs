@@ -1,22 +1,11 @@
 //! The families on a node in memory, with the host's limits and errors.
 
+use super::limits::{DOT, Kind, MAX_NAME, MAX_VALUE, OPERATION, TOTALS, fit, require};
 use super::node::{HERE, here, next_number};
-use super::{Error, Result};
+use super::{Error, Result, scheduler};
 use crate::{Place, Range};
 
-const MAX_NAME: usize = 8 << 10;
-const MAX_VALUE: usize = 1 << 20;
 const MAX_PAGE: usize = 10_000;
-const MAX_OPERATIONS: usize = 10_000;
-const MAX_BYTES: usize = 4 << 20;
-
-pub fn require(so: bool, otherwise: impl ToString) -> Result {
-    if so { Ok(()) } else { Err(Error::Invalid(otherwise.to_string())) }
-}
-
-pub fn fit(what: &str, bytes: usize, most: usize) -> Result {
-    require(bytes <= most, format_args!("{what} has at most {most} bytes"))
-}
 
 /// A value with entries, by family and key. A register is a map of one field.
 #[derive(Clone, Copy)]
@@ -92,16 +81,22 @@ impl Of<'_> {
 
     /// Writes within the turn's limits, to which only the last write of an entry counts.
     fn write(self, entry: &str, value: Option<&[u8]>, default: bool) -> Result {
-        let (slot, bytes) = ((self.row(entry)?, entry.to_owned()), value.unwrap_or_default().len());
-        fit("a value", bytes, MAX_VALUE)?;
+        let (row, size) = (self.row(entry)?, value.unwrap_or_default().len());
+        fit("a value", size, MAX_VALUE)?;
+        let Self(family, key) = self;
+        let slot = |entry: &str| (family, key.to_owned(), entry.to_owned());
+        let bytes = OPERATION + key.len() + entry.len() + size;
         here(|node| {
-            let (before, own) = (node.sizes.get(&slot), self.1.len() + entry.len() + bytes);
-            let total = node.bytes - before.unwrap_or(&0) + own;
-            let room = before.is_some() || node.sizes.len() < MAX_OPERATIONS;
-            require(room && total <= MAX_BYTES, "batch too large: write the rest in another turn")?;
-            node.write(slot.0.clone(), entry, value.map(Vec::from), default);
-            node.sizes.insert(slot, own);
-            node.bytes = total;
+            let stored = node.read(&row, entry).map(|value| value.len());
+            let turn = &mut node.task.turn;
+            if family.ends_with("counters") {
+                turn.charge(slot(""), OPERATION + DOT + TOTALS + key.len(), None)?;
+            } else if family == "local" || default {
+                turn.charge(slot(entry), bytes, None)?;
+            } else if value.is_some() || !turn.forget(&slot(entry)) {
+                turn.charge(slot(entry), bytes + DOT, stored)?;
+            }
+            node.write(row, entry, value.map(Vec::from), default);
             Ok(())
         })
     }
@@ -144,13 +139,13 @@ impl Of<'_> {
         Ok(each(&self.names_in(within)?, |name| self.remove(name)).is_ok())
     }
 
-    /// A counter has an entry for what each node added, and one for what it took away.
+    /// A counter has an entry for what each node added, and one for what it took away. Concurrent tasks have their own.
     fn share(self, entry: &str) -> Result<i128> {
         Ok(self.bytes(entry)?.try_into().map_or(0, i128::from_be_bytes))
     }
 
     pub fn add(self, by: i128) -> Result {
-        let entry = format!("{} {}", by.signum(), HERE.get());
+        let entry = format!("{} {} {}", by.signum(), HERE.get(), here(|node| node.task.number));
         let total = self.share(&entry)? + by;
         require(total.abs() <= u64::MAX.into(), "a node counts up to 2^64-1")?;
         if by == 0 { Ok(()) } else { self.set(&entry, &total.to_be_bytes()) }
@@ -208,7 +203,14 @@ impl Of<'_> {
         Ok(String::from_utf8_lossy(&characters.concat()).into())
     }
 
+    /// A turn holds a document from its first edit.
+    fn hold(self) -> Result {
+        self.row("")?;
+        scheduler::lock(Kind::Document, self.1)
+    }
+
     pub fn clear_texts(self) -> Result {
+        self.hold()?;
         self.parts()?.iter().try_for_each(|part| self.set_text(part, ""))
     }
 
@@ -226,7 +228,9 @@ impl Of<'_> {
     }
 
     fn splice(self, part: &str, start: usize, end: usize, chunk: &str) -> Result {
-        fit("an edit", chunk.len(), MAX_VALUE)?;
+        if !chunk.is_empty() || start < end {
+            here(|node| node.task.turn.edit(self.1, chunk.len()))?;
+        }
         let taken = [vec![String::new()], self.positions(part)?, vec![String::new()]].concat();
         let write = |at: &str, value| {
             here(|node| node.write((self.0, self.1.to_owned()), &format!("{at} {part}"), value, false))
@@ -242,6 +246,7 @@ impl Of<'_> {
 
     /// Splices by UTF-16 units.
     pub fn edit(self, part: &str, index: u32, length: u32, chunk: &str) -> Result {
+        self.hold()?;
         let units: Vec<_> = self.text(part)?.encode_utf16().collect();
         let count = |end: u32| Some(String::from_utf16(units.get(..end as usize)?).ok()?.chars().count());
         match (count(index), count(index.saturating_add(length))) {
@@ -251,6 +256,7 @@ impl Of<'_> {
     }
 
     pub fn set_text(self, part: &str, value: &str) -> Result {
+        self.hold()?;
         let (old, new) = (Vec::from_iter(self.text(part)?.chars()), Vec::from_iter(value.chars()));
         let head = old.iter().zip(&new).take_while(|(a, b)| a == b).count();
         let tail = old[head..].iter().rev().zip(new[head..].iter().rev()).take_while(|(a, b)| a == b).count();

@@ -31,6 +31,15 @@ fn handle(request: Request) -> Result<Response> {
             (0..40).for_each(|_| eprintln!("{}", "noise ".repeat(120)));
             Err("no tea left")?
         }
+        ["address", name] => {
+            let (client, query) = (numax::info::client_address(), request.query::<String>("q")?);
+            format!("{} {name} {}", client.ok_or("no client")?, query.unwrap_or_default()).into_response()
+        }
+        ["locks"] => (0..101).try_for_each(|n| numax::turn::lock_here(n.to_string()))?.into_response(),
+        ["in-turns"] => {
+            numax::in_turns(0..150).try_for_each(|n| numax::turn::lock_here(n.to_string()))?.into_response()
+        }
+        ["ids"] => (0..500).map(|_| numax::id()).is_sorted().to_string().into_response(),
         ["panic"] => panic!("no cups left"),
         _ => Err(HttpError(404, "no such case"))?,
     })
