@@ -11,7 +11,7 @@ import { checkCipher, checkDerivation, checkSignature, checkSize } from './limit
 const EMPTY = new Uint8Array(0);
 const AES_BLOCK = 16;
 
-/** The engine's own methods compute HMAC. They need no host, so they also work at the top level. */
+/** The engine computes HMAC, through the wrappers of web/stable-bytes.js. It needs no host, so it also works at the top level. */
 const engine = {
   importKey: crypto.subtle.importKey.bind(crypto.subtle),
   sign: crypto.subtle.sign.bind(crypto.subtle),

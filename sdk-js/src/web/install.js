@@ -5,9 +5,11 @@ import { Headers } from './headers.js';
 import { define, expose } from './idl.js';
 import { Request } from './request.js';
 import { Response } from './response.js';
+import { installStableBytes } from './stable-bytes.js';
 import { installStreams } from './streams.js';
 
 installAbort();
+installStableBytes();
 installStreams();
 expose({ Headers, Request, Response });
 // These lack `Symbol.toStringTag`, by which libraries such as axios recognise them.

@@ -1,9 +1,10 @@
-// Token libraries, and the cases of cases.js. The tokens were signed on Node.js.
+// Token libraries, and the cases of cases.js and bytes.js. The tokens were signed on Node.js.
 
 import { Hono } from 'hono';
 import { jwk } from 'hono/jwk';
 import { sign, verify, verifyWithJwks } from 'hono/jwt';
 import * as jose from 'jose';
+import { byteTests } from './bytes.js';
 import cases from './cases.js';
 import { fixtures } from './fixtures.js';
 
@@ -33,6 +34,7 @@ app.get('/jose/encrypt/:alg/:enc', async (c) => {
 app.get('/hono/jwks/:alg', async (c) => c.text((await verifyWithJwks(token(c), { jwks_uri: jwksUrl(c), allowedAlgorithms: [c.req.param('alg')] })).sub));
 app.get('/hono/middleware', jwk({ jwks_uri: jwksUrl, alg: ['ES256'] }), (c) => c.text(c.get('jwtPayload').sub));
 app.get('/hono/secret', async (c) => c.text((await verify(await sign({ sub: 'tea' }, 'only a test'), 'only a test', 'HS256')).sub));
+app.get('/bytes/:test', async (c) => c.text(await byteTests[c.req.param('test')](c.req.query())));
 app.get('/case/*', (c) => cases.fetch(c.req.raw));
 
 export default app;
