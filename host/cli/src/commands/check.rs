@@ -29,6 +29,7 @@ pub(crate) fn run(module: &Path, as_json: bool) -> Result<(), Failure> {
     let module = Artifact::read(module, policy, ModuleOptions::default()).map_err(Failure::failed)?;
     warnings.extend(obstacles(&config, &module));
     warnings.extend(module.surface().prerelease.then(|| numax_policy::prerelease::DEPRECATED.to_owned()));
+    warnings.extend(module.security_warning().map(str::to_owned));
     warnings.extend(module.policy().warnings().iter().map(ToString::to_string));
     let imports = module.imports();
     let legacy = module.is_legacy();
@@ -52,7 +53,7 @@ pub(crate) fn run(module: &Path, as_json: bool) -> Result<(), Failure> {
         // They are listed above.
         Err(LoadError::Imports { .. }) => {
             let missing = imports.iter().filter(|import| !import.links()).count();
-            Err(Failure::failed(format!("{missing} of its imports are not offered by this node")))
+            Err(Failure::failed(format!("this node does not provide {missing} of its imports")))
         }
         verdict => verdict.map_err(Failure::failed),
     }
@@ -63,7 +64,7 @@ fn obstacles(config: &ModuleConfig, module: &Artifact) -> Vec<String> {
     let policy = module.policy();
     let absent = policy.fs().iter().map(|folder| folder.path()).filter(|folder| !folder.is_dir());
     let mut all = Vec::from_iter(
-        absent.map(|folder| format!("there is no folder {}, which its policy grants", folder.display())),
+        absent.map(|folder| format!("the policy grants the folder {}, which does not exist", folder.display())),
     );
     if let Ok(node) = load(&settings::inputs(None, BTreeMap::new()))
         && let Err(refusal) = guarded(&node, config, policy).check(&config.name(), policy)

@@ -1,18 +1,16 @@
 //! JavaScript guests, built with the real tools.
 
 use crate::surface;
-use numax_guest::{BuildError, BuildOptions, Progress, build, tools};
+use numax_guest::{BuildError, BuildOptions, Progress, build};
+use numax_policy::Policy;
+use numax_runtime::{Artifact, ModuleOptions};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-/// Whether Node is here; says so if not.
+/// Whether Node is installed. Reports a skip if it is not.
 fn node() -> bool {
-    let here = tools::NODE.find().is_ok();
-    if !here {
-        eprintln!("SKIPPED: node is not in PATH");
-    }
-    here
+    numax_testing::has_tool("node")
 }
 
 fn repository() -> PathBuf {
@@ -140,5 +138,53 @@ fn one_process_builds_version_after_version_and_each_in_a_fresh_engine() {
             let text = failure("js-versions", &[("main.js", &main)]);
             assert!(text.contains(&format!("saw {version}.")), "{text}");
         }
+    }
+}
+
+/// A module that never names `subtle` does not get the SDK's WebCrypto, and uses the engine's own keys.
+#[test]
+fn the_engines_hmac_keys_keep_their_secret() {
+    let main = r"
+        export const run = () => {};
+        const api = crypto[atob('c3VidGxl')];
+        const secret = new Uint8Array(32).fill(107);
+        const keys = [];
+        for (const [format, data] of [['raw', secret], ['jwk', { kty: 'oct', k: 'a2tr'.repeat(10) + 'a2s' }]]) {
+          keys.push(await api.importKey(format, data, { name: 'HMAC', hash: 'SHA-256' }, false, ['sign']));
+        }
+        secret.fill(0);
+        // Causes a full garbage collection, and reuses the memory that it frees.
+        for (let n = 0; n < 100; n++) new ArrayBuffer(1 << 20);
+        for (let n = 0; n < 50_000; n++) new ArrayBuffer(128);
+        const macs = await Promise.all(keys.map((key) => api.sign('HMAC', key, new Uint8Array(1))));
+        throw new Error(`got ${macs.map((mac) => new Uint8Array(mac, 0, 4).toHex())}.`);";
+    if node() {
+        let text = failure("js-engine-keys", &[("main.js", main)]);
+        assert!(text.contains("got aa4cfc79,aa4cfc79."), "{text}");
+    }
+}
+
+#[test]
+fn only_components_that_use_subtle_crypto_without_the_fix_get_a_security_warning() {
+    if !node() {
+        return;
+    }
+    let warns = |component| {
+        let artifact = Artifact::new(component, Policy::default_denied(), ModuleOptions::default());
+        artifact.unwrap().security_warning().is_some()
+    };
+    for (call, is_affected) in [("subtle.digest('SHA-1', new Uint8Array(1))", true), ("randomUUID()", false)]
+    {
+        let dir = project("js-advisory", &[("main.js", &format!("export const run = () => crypto.{call};"))]);
+        let built = build(&dir, BuildOptions { quiet: true, ..BuildOptions::default() }).unwrap();
+        let mut component = fs::read(built.wasm).unwrap();
+        assert!(!warns(component.clone()), "{call}");
+
+        // Earlier versions of numax wrote no marker.
+        let marker = b"numax-fix:stable-bytes";
+        while let Some(at) = component.windows(marker.len()).position(|window| window == marker) {
+            component[at] = b'_';
+        }
+        assert_eq!(warns(component), is_affected, "{call}");
     }
 }

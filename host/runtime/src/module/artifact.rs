@@ -143,6 +143,11 @@ impl Artifact {
         self.surface.core
     }
 
+    /// A warning if the component was built by a version of numax with a known vulnerability that affects it.
+    pub fn security_warning(&self) -> Option<&'static str> {
+        super::js_advisory::warning(&self.component)
+    }
+
     /// What the host can call of it.
     pub fn handlers(&self) -> Vec<Handler> {
         self.surface.handlers()
@@ -268,6 +273,9 @@ impl Artifact {
         self.check()?;
         self.check_memory()?;
         for warning in self.policy.warnings() {
+            tracing::warn!(module = %self.options.name, "{warning}");
+        }
+        if let Some(warning) = self.security_warning() {
             tracing::warn!(module = %self.options.name, "{warning}");
         }
         let _paths =

@@ -6,6 +6,7 @@ mod engine;
 mod engine_config;
 mod exports;
 mod inspect;
+mod js_advisory;
 mod quotas;
 mod spin;
 mod state;

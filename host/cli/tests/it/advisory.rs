@@ -1,0 +1,33 @@
+//! The warning about JavaScript components with a vulnerable `crypto.subtle`. The tests of `numax-guest` recognise real ones.
+
+use super::program::run;
+use std::fs;
+
+#[test]
+fn a_node_and_check_warn_until_the_component_is_rebuilt() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    fs::write(folder.join("app.policy.toml"), "version = 1\n").unwrap();
+    for (memory, is_affected) in [
+        ("NumaxError crypto.subtle.digest(", true),
+        ("NumaxError const { subtle } = crypto", true),
+        ("NumaxError crypto.subtle.digest( numax-fix:stable-bytes", false),
+        ("NumaxError", false),
+        ("crypto.subtle.digest(", false),
+    ] {
+        let text = format!(
+            r#"(component
+                (core module $main
+                    (memory 1) (data (i32.const 0) "SubtleCrypto.digest: data {memory}")
+                    (func (export "run") (result i32) (i32.const 0)))
+                (core instance $main (instantiate $main))
+                (func $run (result (result)) (canon lift (core func $main "run")))
+                (instance (export "wasi:cli/run@0.2.0") (export "run" (func $run))))"#
+        );
+        fs::write(folder.join("app.wasm"), wat::parse_str(text).unwrap()).unwrap();
+        for command in ["check", "run"] {
+            let log = run(folder, &[command, "app.wasm"]).expect(0, &[]).err;
+            assert_eq!(log.contains("SECURITY.md"), is_affected, "{command} with {memory}:\n{log}");
+        }
+    }
+}
