@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::{
-    Clocks, EditError, Item, ItemId, State, client_ids, merge, order::Order, placed::Placed, ranges::Ranges,
+    Author, Clocks, EditError, Item, ItemId, State, order::Order, placed::Placed, ranges::Ranges,
     state::ENTRY,
 };
 use crate::limits::MAX_TEXT_CLOCK;
@@ -26,8 +26,8 @@ enum Edit {
 /// A text in memory, to read and edit.
 pub struct Document {
     placed: Placed,
-    /// The writer's own client id, and the one that it [writes under](Self::choose_client) now.
-    own: u64,
+    author: Author,
+    /// The client id of the next insertion.
     client: u64,
     /// What is here, but for the edits.
     clocks: Clocks,
@@ -49,11 +49,11 @@ pub struct Document {
 }
 
 impl Document {
-    /// An empty text, to be edited as `client`, or under an id that follows from it while lies hide what `client` wrote.
+    /// An empty text, to be edited as `client`, or under another id if it gets items of `client` from elsewhere.
     pub fn new(client: u64) -> Self {
         Self {
             placed: Placed::default(),
-            own: client,
+            author: Author::new(client),
             client,
             clocks: Clocks::new(),
             waiting: State::default(),
@@ -65,6 +65,19 @@ impl Document {
             units: None,
             weight: 0,
         }
+    }
+
+    /// The author of its edits, including those made so far.
+    pub fn author(&mut self) -> Author {
+        self.flush();
+        self.author
+    }
+
+    /// Sets the author of later edits.
+    pub fn set_author(&mut self, author: Author) {
+        self.flush();
+        self.author = author;
+        self.choose_client();
     }
 
     /// Units of the text.
@@ -284,25 +297,19 @@ impl Document {
         self.weigh();
     }
 
-    /// Goes on under the first of the writer's ids that nothing waiting names.
+    /// Chooses an id that nothing waiting refers to.
     ///
-    /// Claims that name each other as neighbours make all that builds on them wait, also what was written here, and a peer
-    /// may have been told anything in this writer's name. The next clock of such an id is taken, and a later one would wait
-    /// too. Of any other id all is placed, so it can be taken up again at any time, and nothing need be remembered.
+    /// Items that name each other as neighbours make all that builds on them wait, including what was written here. The next
+    /// clock of such an id is taken, and a later one would wait too.
     fn choose_client(&mut self) {
-        let taken = self.waiting.clients();
-        self.client = client_ids(self.own).find(|client| !taken.contains(client)).unwrap_or(self.own);
+        let hidden = self.waiting.clients();
+        self.client = self.author.choose(|client| (!hidden.contains(&client)).then(|| self.clock(client)));
         self.end = self.clock(self.client);
     }
 
     /// How many of a client's units are placed.
     fn clock(&self, client: u64) -> u32 {
         self.clocks.get(&client).copied().unwrap_or(0)
-    }
-
-    /// How many of a client's units are here without a gap, placed or waiting.
-    fn known(&self, client: u64) -> u32 {
-        merge::reach(self.waiting.items.get(&client).map_or(&[], Vec::as_slice), self.clock(client))
     }
 
     /// How many new items an update would bring, each of their clients counting as eight more, and the lengths of the ranges that it would delete and that are not deleted yet.
@@ -322,7 +329,7 @@ impl Document {
         if self.waiting.contradicts(&update) {
             return Err(EditError::Contested);
         }
-        if [self.own, self.client].into_iter().any(|client| update.end(client) > self.known(client)) {
+        if self.end > 0 && update.end(self.client) > self.end {
             return Err(EditError::Forged);
         }
         let ready = update.ready(&self.clocks);
@@ -336,8 +343,10 @@ impl Document {
         self.placed.add_if_honest(new.clone())?;
         self.advance(ready.clocks, new.has_pairs());
         self.written.merge(new);
-        // It may have brought what something waits for.
-        if !self.waiting.is_empty() {
+        if self.waiting.is_empty() {
+            self.choose_client();
+        } else {
+            // It may have brought what something waits for.
             self.merge_with_waiting(State::default());
         }
         self.weigh();
@@ -363,6 +372,7 @@ impl Document {
         if self.end > 0 {
             self.clocks.insert(self.client, self.end);
         }
+        self.author.advance(self.client, self.end);
         self.written.merge(new);
         self.weigh();
     }

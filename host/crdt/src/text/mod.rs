@@ -10,11 +10,13 @@
 //! - [`state`], [`merge`], [`ranges`]: the set and its normal form;
 //! - [`ready`]: which items have their neighbours;
 //! - [`tree`]: where they stand; [`order`]: finding a place among them;
-//! - [`placed`]: keeping that order up to date; [`document`]: editing.
+//! - [`placed`]: keeping that order up to date; [`document`], [`splice`]: editing;
+//! - [`author`]: the client id of new edits.
 //!
 //! The format and the merge algorithm behind it: Nicolaescu et al., *Near Real-Time Peer-to-Peer Shared Editing on
 //! Extensible Data Types* (YATA), GROUP 2016, and the documentation of Yjs.
 
+mod author;
 mod document;
 mod error;
 mod item;
@@ -24,48 +26,26 @@ mod placed;
 mod ranges;
 mod read;
 mod ready;
+mod splice;
 mod state;
 mod tree;
 mod write;
 
+pub use author::Author;
 pub use document::Document;
 pub use error::EditError;
 pub use item::{Item, ItemId};
 pub use ranges::{Deletes, Ranges};
 pub use read::{UpdateError, check_update, read_state_vector};
 pub use ready::Ready;
+pub use splice::Splice;
 pub use state::State;
 pub use write::write_state_vector;
 
 use std::collections::BTreeMap;
-
-use sha2::{Digest, Sha256};
-
-use crate::{codec, id::Origin};
 
 /// The name of the root type that holds the text: `doc.getText("text")` in Yjs.
 pub const ROOT: &str = "text";
 
 /// How many units each client has inserted, without gaps: what Yjs calls a state vector.
 pub type Clocks = BTreeMap<u64, u32>;
-
-/// The client id under which an origin edits texts: the first 53 bits of the SHA-256 of its encoding, because Yjs
-/// keeps client ids in JavaScript numbers. So no two processes share one.
-pub fn client_id(origin: &Origin) -> u64 {
-    let mut bytes = Vec::with_capacity(40);
-    codec::put_origin(&mut bytes, origin);
-    hashed_client(&bytes)
-}
-
-/// The client ids that one writer may use: its own, and then as many others as are needed, which follow from that alone
-/// and are as unlikely to be somebody else's.
-fn client_ids(own: u64) -> impl Iterator<Item = u64> {
-    let spare = move |n: u64| hashed_client([own, n].map(u64::to_be_bytes).as_flattened());
-    std::iter::once(own).chain((1..).map(spare))
-}
-
-fn hashed_client(bytes: &[u8]) -> u64 {
-    let hash: [u8; 32] = Sha256::digest(bytes).into();
-    let first = hash.first_chunk::<8>().copied().unwrap_or_default();
-    u64::from_be_bytes(first) >> 11
-}

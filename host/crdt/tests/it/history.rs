@@ -174,8 +174,8 @@ impl Replica {
                 vec![op(RowName::Own, before.into_iter().collect(), Some(put))]
             }
             Kind::Doc => {
-                let state = text::Document::new(text::client_id(&self.origin));
-                let mut document = state;
+                let mut document = text::Document::new(0);
+                document.set_author(text::Author::of(&self.origin, &key));
                 document.load(numax_crdt::family::text::read(&self.store.view(kind, &key)).unwrap().0);
                 if turn.iter().any(|op| op.kind == Kind::Doc && op.key == key) {
                     return Vec::new();

@@ -196,10 +196,11 @@ fn what_builds_on_missing_edits_waits_for_them() {
     late.load(first);
     assert_eq!(late.text(), "irst second");
     assert_eq!(late.state(), one.state());
-    // Nobody else writes in a client's name.
-    let (_, forged) = edited(3, |doc| doc.insert(0, "x").unwrap());
+    // Nobody else continues an id that is in use.
+    late.insert(0, "F").unwrap();
+    let (_, forged) = edited(3, |doc| doc.insert(0, "Fx").unwrap());
     assert_eq!(late.apply_update(forged), Err(EditError::Forged));
-    assert_eq!(late.text(), "irst second");
+    assert_eq!(late.text(), "First second");
 }
 
 #[test]
@@ -215,11 +216,16 @@ fn items_that_wait_for_each_other_wait_for_ever() {
 }
 
 #[test]
-fn clients_are_53_bits_of_the_origin() {
-    let clients: Vec<u64> = (0..4).map(|n| text::client_id(&crate::history::origin(n))).collect();
-    assert!(clients.iter().all(|client| *client < 1 << 53 && *client > 1 << 32), "{clients:?}");
-    assert_eq!(clients[0], 1_555_369_855_698_800, "a client id never changes: it stands in every text");
-    assert!(clients.windows(2).all(|two| two[0] != two[1]));
+fn client_ids_have_32_bits_and_differ_by_origin_and_document() {
+    let mut taken = std::collections::BTreeSet::new();
+    for (origin, key) in (0..4).flat_map(|origin| ["a", "b"].map(|key| (origin, key))) {
+        let author = text::Author::of(&crate::history::origin(origin), &Key::new(key.to_owned()).unwrap());
+        assert!(!taken.contains(&author.choose(|_| Some(0))));
+        for _ in 0..3 {
+            let client = author.choose(|client| Some(taken.contains(&client).into()));
+            assert!(client < 1 << 32 && taken.insert(client), "{client}");
+        }
+    }
 }
 
 /// Each text gets a chunk from one editor and then letters from another, who has seen it empty.

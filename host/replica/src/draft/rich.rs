@@ -13,7 +13,7 @@ use std::{
 use numax_crdt::{
     Key, Kind,
     family::text::Version,
-    text::{Document, EditError, ROOT},
+    text::{Author, Document, EditError, ROOT},
 };
 use numax_yjs::{Content, Error, Piece, ReadLimits, RichDocument, RowChange, Update, Upload};
 use serde_json::json;
@@ -43,6 +43,14 @@ impl From<Error> for DraftError {
 pub fn read_content(document: &RichDocument, client: u64, memory: usize) -> Result<Content, Error> {
     let start = Instant::now();
     Content::of(document, client, &ReadLimits { memory, is_late: &|| start.elapsed() > READ_TIMEOUT })
+}
+
+/// The part of a client's update that the document lacks. It must not continue the id that `author` is using.
+pub(super) fn foreign_news(rich: &RichDocument, update: &[u8], author: &Author) -> Result<Update, Error> {
+    match author.current(|client| rich.next_clock(client)) {
+        Some(own) => rich.foreign_news(update, own),
+        None => rich.news(&Update::decode(update)?),
+    }
 }
 
 impl Draft {
@@ -94,9 +102,9 @@ impl Draft {
     /// # Errors
     /// See [`text_apply_update`](Self::text_apply_update).
     pub fn text_split_update(&mut self, key: &Key, update: &[u8]) -> Result<Upload, DraftError> {
-        let client = self.reader.shared.text_client(&self.reader.shared.draw_origin());
+        let author = self.reader.shared.text_author(&self.reader.shared.draw_origin(), key);
         let node = self.reader.node();
-        self.look_as_rich(key, |rich| rich.split(rich.foreign_news(update, client)?, node))
+        self.look_as_rich(key, |rich| rich.split(foreign_news(rich, update, &author)?, node))
     }
 
     /// Stores a piece of an upload, without changing the document.
@@ -165,29 +173,38 @@ impl Draft {
         chunk: &str,
     ) -> Result<(), DraftError> {
         let memory = self.reader.shared.texts.read_memory();
-        self.rich_edit(key, false, |rich, client| {
+        let mut client = 0;
+        self.rich_edit(key, false, |rich, author| {
+            client = author.choose(|client| rich.next_clock(client));
             let edit = read_content(rich, client, memory)?.replace(part, index, len, chunk)?;
             let news = rich.news(&edit)?;
             // A peer has stored unplaceable items under this node's client id.
             if edit.inserts() && !news.inserts() { Err(EditError::Contested.into()) } else { Ok(news) }
-        })
+        })?;
+        let (open, _) = self.text_held(key)?;
+        if let Some(clock) = open.rich.as_ref().and_then(|rich| rich.next_clock(client)) {
+            let mut author = open.document.author();
+            author.advance(client, clock);
+            open.document.set_author(author);
+        }
+        Ok(())
     }
 
-    /// Adds the news that `edit` makes of the document and the node's client id. A plain document becomes rich only if that
+    /// Adds the news that `edit` makes of the document and its author. A plain document becomes rich only if that
     /// succeeds. An edit that `clears` is exempt from the quota, and continues compaction even if nothing is left to delete.
     pub(super) fn rich_edit(
         &mut self,
         key: &Key,
         clears: bool,
-        edit: impl FnOnce(&mut RichDocument, u64) -> Result<Update, Error>,
+        edit: impl FnOnce(&mut RichDocument, &Author) -> Result<Update, Error>,
     ) -> Result<(), DraftError> {
-        let (shared, mut converted) = (self.reader.shared.clone(), None);
+        let mut converted = None;
         let (open, _) = self.text_held(key)?;
         let rich = match &mut open.rich {
             Some(rich) => rich,
             None => converted.insert(Box::new(RichDocument::from_plain(&open.document.state())?)),
         };
-        let news = edit(rich, shared.text_client(&open.writer))?;
+        let news = edit(rich, &open.document.author())?;
         if news.is_empty() && !clears {
             return Ok(());
         }
@@ -209,7 +226,8 @@ impl Draft {
     pub(super) fn take_segments(&mut self, key: &Key, open: &mut Open, reserved: Cost) -> Option<Vec<u8>> {
         let rich = open.rich.as_mut()?;
         // The rich document has a copy.
-        open.document = Document::new(0);
+        let author = std::mem::replace(&mut open.document, Document::new(0)).author();
+        open.document.set_author(author);
         let deletions = Some(rich.plain_deletions()).filter(|update| update.size() <= MAX_PLAIN_DELETIONS);
         let plain = deletions.unwrap_or_default().encode();
         let write = |RowChange { name, value, replaces }| {

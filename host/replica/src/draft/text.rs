@@ -11,6 +11,7 @@ use numax_crdt::{
     text::{Document, EditError, ROOT, State, read_state_vector, write_state_vector},
 };
 
+use super::rich::foreign_news;
 use super::usage::stored_name;
 use super::{Cost, Draft, DraftError, allowed, named};
 use crate::texts::{Acquired, Hold, Open, Permit};
@@ -153,7 +154,7 @@ impl Draft {
         if self.holds_plain(key)? && self.plain_apply_update(key, update)? {
             return Ok(());
         }
-        self.rich_edit(key, false, |rich, client| rich.foreign_news(update, client))
+        self.rich_edit(key, false, |rich, author| foreign_news(rich, update, author))
     }
 
     /// Returns false if the update needs a rich document.
@@ -429,7 +430,9 @@ impl Draft {
     pub(super) fn text_held(&mut self, key: &Key) -> Result<(&mut Open, Cost), DraftError> {
         self.text_hold(key)?;
         if self.texts.get(key).is_some_and(|held| held.open.is_none()) {
-            let open = self.text_fresh(key)?;
+            let mut open = self.text_fresh(key)?;
+            // Another cached copy may have made the last edit.
+            open.document.set_author(self.reader.shared.text_author(&open.writer, key));
             if let Some(held) = self.texts.get_mut(key) {
                 held.open = Some(open);
             }
@@ -462,7 +465,7 @@ impl Draft {
         let texts = &shared.texts;
         let (writer, generation) = (shared.draw_origin(), shared.generation());
         let new = || Open {
-            document: Document::new(shared.text_client(&writer)),
+            document: Document::new(0),
             rich: None,
             writer,
             generation,

@@ -6,7 +6,7 @@ use std::sync::{
 };
 
 use bytes::Bytes;
-use numax_crdt::{NodeId, Origin, RowError, VersionVector};
+use numax_crdt::{Key, NodeId, Origin, RowError, VersionVector, text::Author};
 use numax_store::{KvBackend, KvError};
 
 use super::{
@@ -116,10 +116,10 @@ impl Shared {
         (writer.origin, writer.places) = (origin, None);
     }
 
-    /// The client id under which an origin edits texts.
-    pub(crate) fn text_client(&self, origin: &Origin) -> u64 {
+    /// The author of an origin's edits to a document, as of its last committed one.
+    pub(crate) fn text_author(&self, origin: &Origin, key: &Key) -> Author {
         let start = if self.one_client { 0 } else { origin.start };
-        numax_crdt::text::client_id(&Origin { start, ..*origin })
+        self.texts.author(Author::of(&Origin { start, ..*origin }, key))
     }
 
     /// Positions for this process's insertions into lists.

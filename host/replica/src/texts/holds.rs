@@ -48,7 +48,7 @@ impl Holds {
     pub(crate) fn publish(self) {
         for held in self.0 {
             if let Some(Held { hold, open }) = held.lock().unwrap_or_else(PoisonError::into_inner).take() {
-                hold.keep(open);
+                hold.keep_edited(open);
             }
         }
     }

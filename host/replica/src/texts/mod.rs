@@ -4,6 +4,7 @@
 //! Others wait in order of arrival. So what a turn saw of a text is still so when it commits, and a client id never
 //! writes one clock twice.
 
+mod authors;
 mod holds;
 mod kept;
 mod table;

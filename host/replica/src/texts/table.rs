@@ -5,11 +5,15 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use numax_crdt::{Key, Origin, family::text::Version, text::Document};
+use numax_crdt::{
+    Key, Origin,
+    family::text::Version,
+    text::{Author, Document},
+};
 use numax_yjs::RichDocument;
 use tokio::sync::oneshot;
 
-use super::kept::Kept;
+use super::{authors::Authors, kept::Kept};
 
 /// Who holds or waits: one turn of one draft.
 pub(crate) type TurnId = u64;
@@ -21,7 +25,7 @@ const SLOW_TO_FREE: usize = 2 << 20;
 #[derive(Debug)]
 pub(crate) struct Open {
     pub(crate) document: Document,
-    /// Once this is set, `document` only holds the plain edits that the open turn made before.
+    /// Once this is set, `document` only holds the author, and the plain edits that the open turn made before.
     pub(crate) rich: Option<Box<RichDocument>>,
     /// Whose edits go into it.
     pub(crate) writer: Origin,
@@ -55,6 +59,7 @@ struct Table {
     /// The texts that somebody holds.
     slots: BTreeMap<Key, Slot>,
     kept: Kept,
+    authors: Authors,
     /// Which text a turn waits for; at most one.
     waits: BTreeMap<TurnId, Key>,
     last_turn: TurnId,
@@ -146,6 +151,11 @@ impl Texts {
         Acquired::Busy(Busy { texts: self.clone(), key: key.clone(), turn, turn_comes })
     }
 
+    /// An author as of its last committed edit, or `new` if none is remembered.
+    pub(crate) fn author(&self, new: Author) -> Author {
+        self.table().authors.get(new)
+    }
+
     /// Takes a document out of memory, if it is there.
     pub(crate) fn take(&self, key: &Key) -> Option<Open> {
         self.table().kept.take(key)
@@ -215,6 +225,13 @@ impl Hold {
     /// Gives the text back with a document that has nothing but what is committed.
     pub(crate) fn keep(self, open: Open) {
         self.texts.keep(&self.key, open);
+    }
+
+    /// The same after the holder's edits were committed. The next holder continues their client id.
+    pub(crate) fn keep_edited(self, mut open: Open) {
+        let author = open.document.author();
+        self.texts.table().authors.put(author);
+        self.keep(open);
     }
 
     /// The text's key.

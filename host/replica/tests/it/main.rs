@@ -22,6 +22,7 @@ mod rich;
 #[path = "../../../store/tests/it/small_disk.rs"]
 mod small_disk;
 mod text;
+mod text_ids;
 mod threads;
 mod transfer;
 mod trim;

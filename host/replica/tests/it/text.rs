@@ -1,7 +1,7 @@
 //! Texts: what a turn sees, who may edit, and what becomes of it.
 
 use bytes::Bytes;
-use numax_crdt::text::{Document, State, client_id};
+use numax_crdt::text::{Document, State};
 use numax_crdt::{Batch, Kind, OpKind, Range, limits};
 use numax_replica::core::machine::{Event, Machine, Task};
 use numax_replica::{Busy, CommitError, CoreConfig, Draft, DraftError, Durability, Request, Response};
@@ -200,8 +200,9 @@ fn what_is_rolled_back_was_never_written() {
     drop(draft);
     let applied = node.commit(|draft| draft.text_insert(&key("t"), 4, "!").unwrap());
     // The client's units are numbered on from what is committed, without a gap and under the same client.
-    let client = client_id(&node.core.origin().unwrap());
     let [op] = &Batch::decode(applied.bytes.clone()).unwrap().ops[..] else { panic!() };
+    let vector = node.draft().text_state_vector(&key("t")).unwrap();
+    let (client, _) = numax_crdt::text::read_state_vector(&vector).unwrap().pop_first().unwrap();
     assert_eq!(State::read_update(&op.put.as_ref().unwrap().value).unwrap().end(client), 5);
     assert_eq!(read(&node, "t"), "base!");
 }
@@ -279,7 +280,7 @@ fn editors_elsewhere_exchange_vectors_diffs_and_updates() {
     );
     assert!(invalid(draft.text_apply_update(&key("elsewhere"), &update)).contains("does not have"));
     assert!(invalid(draft.text_diff(&key("t"), Some(&[9]))).contains("state vector"));
-    let mut forger = Document::new(client_id(&node.core.origin().unwrap()));
+    let mut forger = Document::new(*browser.clocks().keys().find(|client| **client != 4711).unwrap());
     forger.insert(0, &"x".repeat(100)).unwrap();
     let forged = forger.take_written().write_update();
     assert!(invalid(draft.text_apply_update(&key("t"), &forged)).contains("node's name"));

@@ -7,19 +7,10 @@ use crate::session::{Cost, Session, fits};
 use numax_crdt::Key;
 use numax_crdt::Kind::Doc;
 use numax_crdt::limits::{MAX_KEY, MAX_TEXT, MAX_TEXT_UPDATE};
+use numax_crdt::text::Splice;
 use numax_policy::Capability;
 use numax_replica::{Draft, DraftError};
 use numax_yjs::MAX_EDIT;
-
-fn units(text: &str) -> u32 {
-    // A text ends long before.
-    u32::try_from(text.encode_utf16().count()).unwrap_or(u32::MAX)
-}
-
-/// The characters that two texts begin with, in bytes.
-fn common(one: impl Iterator<Item = char>, other: impl Iterator<Item = char>) -> usize {
-    one.zip(other).take_while(|(a, b)| a == b).map(|(a, _)| a.len_utf8()).sum()
-}
 
 /// Makes a text that the turn holds read `new` by one insertion and one removal.
 fn set(draft: &mut Draft, key: &Key, part: &str, new: &str) -> Result<(), DraftError> {
@@ -27,13 +18,8 @@ fn set(draft: &mut Draft, key: &Key, part: &str, new: &str) -> Result<(), DraftE
     if old == new {
         return Ok(());
     }
-    let start = common(old.chars(), new.chars());
-    let at = units(old.get(..start).unwrap_or_default());
-    let (old, new) = (old.get(start..).unwrap_or_default(), new.get(start..).unwrap_or_default());
-    let end = common(old.chars().rev(), new.chars().rev());
-    let changed = |text: &str| text.get(..text.len() - end).unwrap_or_default().to_owned();
-    let (gone, here) = (changed(old), changed(new));
-    draft.text_replace_part(key, part, at, units(&gone), &here)
+    let Splice { index, len, chunk } = Splice::between(&old, new);
+    draft.text_replace_part(key, part, index, len, chunk)
 }
 
 impl Session {

@@ -72,12 +72,7 @@ async fn updates_bring_one_text_to_another() {
     )
     .await;
     assert_eq!(one[0], "\u{0}", "an empty text has an empty vector");
-    // This node's own name stands in it, with edits that the other text does not have: they would be forged there.
-    assert_eq!(
-        tell(&server, json!([["docs.apply-update", "two", one[2]]])).await,
-        json!([{"fails": "invalid", "why": "the update holds edits in this node's name that it did not make"}])
-    );
-    // On another node they are just edits.
+    told!(&server, ["docs.apply-update", "two", (one[2])] => null, ["docs.get", "two", "text"] => "shared 😀");
     let elsewhere = Node::elsewhere();
     let there = families(&elsewhere, "texts-updates-there").await;
     told!(&there,
@@ -101,7 +96,7 @@ async fn updates_bring_one_text_to_another() {
         tell(&there, json!([["docs.state-vector", "t"], ["docs.diff", "t", null]])).await,
     ];
     assert_eq!(vectors[0], vectors[1], "equal texts have equal bytes");
-    assert_eq!(node.batches(2).await, [["one~"], ["one~"]]);
+    assert_eq!(node.batches(3).await, [["one~"], ["two~"], ["one~"]]);
 }
 
 /// Tells a guest in the background.
