@@ -66,6 +66,7 @@ function json(value) {
     return { name: value.nodeName, attrs: object(Object.entries(value.getAttributes())), children: value.toArray().map(json) };
   }
   if (value instanceof Y.Array || value instanceof Y.XmlFragment) return value.toArray().map(json);
+  if (value instanceof Y.XmlHook) return object([...value, ['$hook', value.hookName]]);
   if (value instanceof Y.Map) return object([...value]);
   if (value instanceof Y.Doc) return { guid: value.guid };
   return value instanceof Uint8Array ? { base64: Buffer.from(value).toString('base64') } : value;

@@ -1,8 +1,11 @@
 //! A document put together by Yrs, to read it or to edit the text of a part.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::{
+    collections::BTreeMap,
+    panic::{AssertUnwindSafe, catch_unwind},
+};
 
-use numax_crdt::{codec::put_bytes, text::EditError};
+use numax_crdt::text::{EditError, Ranges};
 use serde_json::Value;
 use yrs::{
     Any, ClientID, Doc, OffsetKind, Options, Out, ReadTxn, Text, Transact, types::text::YChange,
@@ -11,11 +14,11 @@ use yrs::{
 
 use crate::{
     Error, RichDocument, Update,
+    adapt::{Hooks, adapted},
     builder::Pieces,
-    input::Input,
-    json::{self, Shape},
+    json::{Reader, Shape},
     outline::Outline,
-    structs::{ANY, EMBED, FORMAT, JSON, MAP, SUBDOCUMENT, Struct, TYPE, XML_HOOK},
+    structs::{EMBED, STRING, SUBDOCUMENT, Struct, TYPE},
 };
 
 /// Bytes that Yrs gets in one transaction. It cannot be interrupted, and joins a transaction's structs in quadratic time.
@@ -34,7 +37,12 @@ pub struct ReadLimits<'a> {
 
 /// What a document says.
 #[derive(Debug)]
-pub struct Content(Doc);
+pub struct Content {
+    doc: Doc,
+    hooks: Hooks,
+    /// The clocks of all strings and embedded objects, by client.
+    text_units: BTreeMap<u64, Vec<(u32, u32)>>,
+}
 
 impl Content {
     /// Puts a document together. Edits will be written as `client`.
@@ -43,6 +51,7 @@ impl Content {
     /// [`Error::Unreadable`] if that exceeds the limits, or the document's structure is invalid.
     pub fn of(document: &RichDocument, client: u64, limits: &ReadLimits<'_>) -> Result<Self, Error> {
         let (all, mut pieces, mut memory) = (document.compacted()?, Pieces::new(STEP), 0);
+        let (mut hooks, mut text_units) = (Hooks::new(), BTreeMap::<u64, Vec<_>>::new());
         // Writers have checked their own updates, but not the union with concurrent ones.
         Outline::default().extend(&all, |item, checked| {
             checked.map_err(unreadable)?;
@@ -50,7 +59,10 @@ impl Content {
             if memory > limits.memory {
                 return Err(unreadable(format!("it needs more than {} bytes of memory", limits.memory)));
             }
-            adapted(item).map(|item| pieces.push(item))
+            if matches!(item.kind, STRING | EMBED) {
+                text_units.entry(item.client).or_default().push((item.clock, item.end));
+            }
+            adapted(item, &mut hooks).map(|item| pieces.push(item))
         })?;
         let doc = Doc::with_options(Options {
             offset_kind: OffsetKind::Utf16,
@@ -62,20 +74,28 @@ impl Content {
             if (limits.is_late)() {
                 return Err(unreadable("it takes too long"));
             }
-            guarded(|| {
-                let update = yrs::Update::decode_v1(&piece.encode()).map_err(unreadable)?;
-                doc.transact_mut().apply_update(update).map_err(unreadable)
-            })?;
+            apply(&doc, &piece)?;
         }
-        Ok(Self(doc))
+        Ok(Self { doc, hooks, text_units })
     }
 
     /// The parts that are not empty, by name.
     ///
     /// # Errors
     /// [`Error::Unreadable`] if Yrs fails.
-    pub fn json(&self) -> Result<Value, Error> {
-        guarded(|| Ok(json::document(&self.0.transact())))
+    pub fn json(self) -> Result<Value, Error> {
+        let Self { doc, hooks, text_units } = self;
+        let mut parts = guarded(|| Ok(Reader { txn: &doc.transact(), hooks: &hooks }.parts()))?;
+        if parts.has_unread_values() {
+            // Yrs cannot iterate over values that have text between them.
+            let deletes = text_units.into_iter().map(|(client, units)| (client, Ranges::collect(units)));
+            apply(&doc, &Update { deletes: deletes.collect(), ..Update::default() })?;
+            guarded(|| {
+                Reader { txn: &doc.transact(), hooks: &hooks }.read_values(&mut parts);
+                Ok(())
+            })?;
+        }
+        Ok(parts.into_json())
     }
 
     /// The text of a part, without formatting.
@@ -83,7 +103,7 @@ impl Content {
     /// # Errors
     /// The part is a map, an array or XML.
     pub fn text(&self, part: &str) -> Result<String, Error> {
-        let (txn, mut out) = (self.0.transact(), String::new());
+        let (txn, mut out) = (self.doc.transact(), String::new());
         let Some(text) = txn.get_text(part) else { return Ok(out) };
         if !matches!(Shape::of(&txn, part), Shape::Text | Shape::Empty) {
             return Err(Error::NotText(part.to_owned()));
@@ -102,8 +122,8 @@ impl Content {
     /// # Errors
     /// The part is not a text, or the range is outside it or splits a character.
     pub fn replace(self, part: &str, index: u32, len: u32, chunk: &str) -> Result<Update, Error> {
-        let (old, text) = (self.text(part)?, self.0.get_or_insert_text(part));
-        let (end, size) = (u64::from(index) + u64::from(len), text.len(&self.0.transact()));
+        let (old, text) = (self.text(part)?, self.doc.get_or_insert_text(part));
+        let (end, size) = (u64::from(index) + u64::from(len), text.len(&self.doc.transact()));
         if end > size.into() {
             return Err(EditError::OutOfRange { index: end, size }.into());
         }
@@ -112,7 +132,7 @@ impl Content {
             return Err(EditError::InCharacter { index }.into());
         }
         guarded(|| {
-            let mut txn = self.0.transact_mut();
+            let mut txn = self.doc.transact_mut();
             // Inserted first, so that it gets the formatting of the text that it replaces.
             text.insert(&mut txn, index + len, chunk);
             if len > 0 {
@@ -121,6 +141,13 @@ impl Content {
             Update::decode(&txn.encode_update_v1())
         })
     }
+}
+
+fn apply(doc: &Doc, update: &Update) -> Result<(), Error> {
+    guarded(|| {
+        let update = yrs::Update::decode_v1(&update.encode()).map_err(unreadable)?;
+        doc.transact_mut().apply_update(update).map_err(unreadable)
+    })
 }
 
 fn unreadable(reason: impl std::fmt::Display) -> Error {
@@ -134,33 +161,8 @@ fn guarded<T>(work: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
 
 fn memory_in_yrs(item: &Struct<'_>) -> usize {
     let fixed = match item.kind {
-        SUBDOCUMENT => 2048,
-        TYPE => 512,
+        SUBDOCUMENT | TYPE => 512,
         _ => 256,
     };
     fixed + 96 * item.values + 4 * item.content.len()
-}
-
-/// Replaces what Yjs accepts and Yrs 0.28 misreads: XML hooks, values in the old JSON encoding, and JSON with a lone surrogate.
-fn adapted(mut item: Struct<'_>) -> Result<Struct<'_>, Error> {
-    let (mut input, mut content) = (Input::new(&item.content), Vec::new());
-    match item.kind {
-        TYPE if item.content.first() == Some(&XML_HOOK) => content.push(MAP),
-        JSON => {
-            for _ in item.clock..item.end {
-                Any::from_json(input.string()?).unwrap_or(Any::Null).encode(&mut content);
-            }
-            item.kind = ANY;
-        }
-        EMBED | FORMAT => {
-            if item.kind == FORMAT {
-                put_bytes(&mut content, input.buffer()?);
-            }
-            let json = input.string()?;
-            put_bytes(&mut content, if Any::from_json(json).is_ok() { json.as_bytes() } else { b"null" });
-        }
-        _ => return Ok(item),
-    }
-    item.content = content.into();
-    Ok(item)
 }
