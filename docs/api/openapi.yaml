@@ -121,7 +121,7 @@ paths:
       tags:
       - keys
       summary: Set many keys
-      description: Each line is a JSON object with `family`, `key` and `value`. Nothing is written if a line is invalid. At most 64 MiB.
+      description: Each line is a JSON object with `family`, `key` and `value`. A document may also have `update`. Nothing is written if a line is invalid. At most 64 MiB.
       operationId: import_keys
       parameters:
       - name: dry_run
@@ -1361,6 +1361,11 @@ components:
         key:
           type: string
           description: The key. Control characters and invalid UTF-8 are written `\xNN`, and a backslash is doubled.
+        update:
+          type:
+          - string
+          - 'null'
+          description: 'In a page of keys, for a document whose value is a string: the document as a Yjs update, in base64.'
         value:
           description: The value, if it was requested.
     KeyPage:

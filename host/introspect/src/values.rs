@@ -42,6 +42,9 @@ pub struct KeyFacts {
     /// The value, if it was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<Value>,
+    /// In a page of keys, for a document whose value is a string: the document as a Yjs update, in base64.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub update: Option<String>,
 }
 
 /// Selects what to read under a key.
@@ -80,6 +83,9 @@ pub struct KeyWrite {
     pub key: String,
     /// The value, in the form that reads return.
     pub value: Value,
+    /// For a document whose value is a string: a Yjs update in base64, which is merged before the text is set.
+    #[serde(default)]
+    pub update: Option<String>,
     /// The line of the import, for error messages.
     #[serde(skip)]
     pub line: Option<u64>,

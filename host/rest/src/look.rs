@@ -108,12 +108,15 @@ pub fn keys(store: &Store, query: &KeyQuery) -> Result<KeyPage, RestError> {
                     page.next = page.keys.last().map(|last| format!("{} {}", last.family, last.key));
                     return Ok(page);
                 }
-                let value = if query.values { Some(family.read(store, &key)?.json()) } else { None };
+                let found = query.values.then(|| family.read(store, &key)).transpose()?;
+                let (value, update) = (found.as_ref().map(Value::json), found.and_then(|it| it.update()));
+                bytes += update.as_ref().map_or(0, String::len);
                 bytes += value.as_ref().map_or(0, |value| value.to_string().len());
                 page.keys.push(KeyFacts {
                     family: family.name().to_owned(),
                     key: escape(key.as_bytes()),
                     value,
+                    update,
                 });
             }
             after = Some(key);

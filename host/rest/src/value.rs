@@ -25,7 +25,12 @@ pub enum Value {
     /// A list's elements, in order.
     List(Vec<(Position, Bytes)>),
     /// A document with only the unformatted part `text`.
-    Text(String),
+    Text {
+        /// The text.
+        text: String,
+        /// The whole document as a Yjs update.
+        update: Vec<u8>,
+    },
     /// Any other document.
     Rich {
         /// Its parts as JSON, or why they cannot be read. A string, because it can be nested deeper than JSON parsers allow.
@@ -88,7 +93,16 @@ impl Value {
             Self::List(elements) => {
                 format!("[{}]", list(elements.iter().map(|(_, bytes)| escape(bytes)).collect()))
             }
-            Self::Text(text) | Self::Rich { content: text, .. } => escape(text.as_bytes()),
+            Self::Text { text, .. } | Self::Rich { content: text, .. } => escape(text.as_bytes()),
+        }
+    }
+
+    /// The Yjs update of a document whose [`json`](Self::json) is only its text, in base64.
+    #[must_use]
+    pub fn update(&self) -> Option<String> {
+        match self {
+            Self::Text { update, .. } => Some(BASE64_STANDARD.encode(update)),
+            _ => None,
         }
     }
 
@@ -114,7 +128,7 @@ impl Value {
                     |(id, value): &(Position, Bytes)| json!({ "id": id.to_string(), "value": escape(value) });
                 json!(elements.iter().map(element).collect::<Vec<_>>())
             }
-            Self::Text(text) => json!(text),
+            Self::Text { text, .. } => json!(text),
             Self::Rich { content, update } => {
                 json!({ "content": content, "update": BASE64_STANDARD.encode(update) })
             }
@@ -126,30 +140,30 @@ fn document(view: &StateView, key: &Key) -> Result<Value, RestError> {
     const MEMORY: usize = 256 << 20;
     let (plain, segments) = (view.value(Kind::Doc, key), view.value(Kind::DOC_SEGMENTS, key));
     if !numax_yjs::is_rich(&segments)? {
-        return text(&plain).map(Value::Text);
+        return text(&plain);
     }
     let mut rich = numax_yjs::RichDocument::default();
     rich.refresh(&plain, &segments, Default::default())?;
+    let update = rich.diff(&Default::default()).map_err(|error| RestError::Rows(error.to_string()))?;
     let content = match numax_replica::read_content(&rich, 0, MEMORY).and_then(|content| content.json()) {
         Ok(parts) => match parts["text"][0]["insert"].as_str() {
             Some(text) if parts == json!({ "text": [{ "insert": text }] }) => {
-                return Ok(Value::Text(text.to_owned()));
+                return Ok(Value::Text { text: text.to_owned(), update });
             }
-            _ if parts == json!({}) => return Ok(Value::Text(String::new())),
+            _ if parts == json!({}) => return Ok(Value::Text { text: String::new(), update }),
             _ => parts.to_string(),
         },
         // One such document must not fail a listing.
         Err(error) => format!("({error})"),
     };
-    let update = rich.diff(&Default::default()).map_err(|error| RestError::Rows(error.to_string()))?;
     Ok(Value::Rich { content, update })
 }
 
-fn text(rows: &dyn Rows) -> Result<String, RestError> {
+fn text(rows: &dyn Rows) -> Result<Value, RestError> {
     let (state, _) = numax_crdt::family::text::read(rows)?;
     let mut document = numax_crdt::text::Document::new(0);
     document.load(state);
-    Ok(document.text())
+    Ok(Value::Text { text: document.text(), update: document.state().write_update() })
 }
 
 /// Whether a reader sees a value there.

@@ -15,6 +15,7 @@ import * as Y from 'yjs';
 import { freePort, home, numax, withLogs } from '../../browser/tests/nodes.js';
 import { eventually } from '../../browser/tests/wait.js';
 import { load, open, saved, startCluster, startHocuspocus, startNode } from './support.js';
+import './copies.test.js';
 
 const metrics = `127.0.0.1:${await freePort()}`;
 const node = await startNode('--observability-listen', metrics);

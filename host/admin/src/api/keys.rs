@@ -87,7 +87,8 @@ pub(super) async fn set_key(
     _: NoParams,
     JsonBody(new): JsonBody<NewValue>,
 ) -> ApiResult<StatusCode> {
-    node.set_keys(vec![KeyWrite { family: new.family, key, value: new.value, line: None }], false).await?;
+    let write = KeyWrite { family: new.family, key, value: new.value, update: None, line: None };
+    node.set_keys(vec![write], false).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -107,7 +108,7 @@ pub(super) async fn delete_key(
 
 /// Set many keys
 ///
-/// Each line is a JSON object with `family`, `key` and `value`. Nothing is written if a line is invalid. At most 64 MiB.
+/// Each line is a JSON object with `family`, `key` and `value`. A document may also have `update`. Nothing is written if a line is invalid. At most 64 MiB.
 #[utoipa::path(post, path = "/api/v1/import", tag = "keys", params(ImportQuery),
     request_body(content = String, content_type = "text/plain"),
     responses((status = 200, description = "The keys are committed", body = Imported)))]

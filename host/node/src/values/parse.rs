@@ -11,7 +11,7 @@ use numax_rest::look::{KEYVALUE_PREFIX, LOCAL};
 use serde_json::Value;
 
 /// A text is replaced in one update, so that a failure keeps the old text. An update holds 1 MiB, including its overhead.
-const MAX_TEXT: usize = 1_000_000;
+pub(super) const MAX_TEXT: usize = 1_000_000;
 
 /// A key and the value that it should have.
 pub(super) struct Target {
@@ -31,9 +31,21 @@ pub(super) enum NewValue {
     Text(String),
     /// A Yjs update to merge into a document.
     Update(Vec<u8>),
+    /// An exported text: the update keeps the ids of its characters, and the text is what the document must read afterwards.
+    TextWithUpdate(String, Vec<u8>),
 }
 
-pub(super) fn write(KeyWrite { family, key, value, .. }: &KeyWrite) -> Result<Target, String> {
+pub(super) fn write(KeyWrite { family, key, value, update, .. }: &KeyWrite) -> Result<Target, String> {
+    if let Some(update) = update {
+        let text = value.as_str().filter(|_| Kind::from_config_name(family) == Some(Kind::Doc));
+        let text =
+            text.ok_or("`update` is only for the family docs with a string as its value; remove it")?;
+        let update = BASE64_STANDARD.decode(update).map_err(|error| error.to_string());
+        let update = update.and_then(checked_update).map_err(|error| {
+            format!("`update` is not a Yjs update in base64: {error}; remove it to import only the text")
+        })?;
+        return target(key, NewValue::TextWithUpdate(text.to_owned(), update));
+    }
     let expected = |form: &str| format!("a value of the family {family} must be {form}");
     let string = |value: &Value, form, limit| bytes(value.as_str().ok_or_else(|| expected(form))?, limit);
     let (array, object) = ("an array of strings", "an object whose values are strings");
@@ -64,8 +76,7 @@ pub(super) fn write(KeyWrite { family, key, value, .. }: &KeyWrite) -> Result<Ta
             let update = value["update"].as_str().and_then(|update| BASE64_STANDARD.decode(update).ok());
             let update =
                 update.ok_or_else(|| expected("a string, or an object with a Yjs `update` in base64"))?;
-            numax_yjs::Update::decode(&update).map_err(|error| error.to_string())?;
-            NewValue::Update(update)
+            NewValue::Update(checked_update(update)?)
         }
         Some(Kind::Doc) => {
             let text = value.as_str().ok_or_else(|| expected("a string"))?;
@@ -107,6 +118,11 @@ fn target(name: &str, value: NewValue) -> Result<Target, String> {
         return Err(format!("keys that begin with {RESERVED_PREFIX} are reserved; choose another key"));
     }
     Ok(Target { key, value })
+}
+
+fn checked_update(update: Vec<u8>) -> Result<Vec<u8>, String> {
+    numax_yjs::Update::decode(&update).map_err(|error| error.to_string())?;
+    Ok(update)
 }
 
 fn bytes(text: &str, limit: usize) -> Result<Bytes, String> {

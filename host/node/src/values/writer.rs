@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use numax_crdt::{Key, Range};
+use numax_crdt::{Key, Range, text::Splice};
 use numax_introspect::Problem;
 use numax_replica::{CommitError, Draft, DraftError, Page, Place, Replica, WriterId};
 use numax_yjs::Upload;
 use serde_json::json;
 use tokio::runtime::Handle;
 
-use super::parse::{NewValue, Target};
+use super::parse::{MAX_TEXT, NewValue, Target};
 use crate::problems::unavailable;
 
 /// Guest instances count from 1, so no watcher takes these writes for its own.
@@ -23,6 +23,12 @@ const PAGE: usize = 1000;
 /// so readers do not see it between the removal of its old entries and the insertion of its new ones.
 const COMMIT_STEPS: usize = 1000;
 const COMMIT_BYTES: usize = 512 << 10;
+
+/// The JSON of a document that has only this unformatted text.
+fn plain_json(text: &str) -> String {
+    let parts = if text.is_empty() { json!({}) } else { json!({ "text": [{ "insert": text }] }) };
+    parts.to_string()
+}
 
 pub(super) struct Writer<'a> {
     replica: &'a Replica,
@@ -66,7 +72,11 @@ impl<'a> Writer<'a> {
             NewValue::Set(elements) => self.write_set(key, &elements),
             NewValue::List(elements) => self.write_list(key, &elements),
             NewValue::Text(text) => self.write_text(key, &text),
-            NewValue::Update(update) => self.merge_update(key, &update),
+            NewValue::Update(update) => self.merge_update(key, &update).and_then(|()| self.commit()),
+            NewValue::TextWithUpdate(text, update) => {
+                self.merge_update(key, &update)?;
+                self.edit_text(key, &text)
+            }
         }
     }
 
@@ -115,9 +125,9 @@ impl<'a> Writer<'a> {
 
     /// The commit releases the text, so the writer never holds one text while it waits for another.
     fn write_text(&mut self, key: &Key, text: &str) -> Result<(), Problem> {
-        let wanted = json!({ "text": [{ "insert": text }] }).to_string();
+        let wanted = plain_json(text);
         self.step(|draft| {
-            if draft.text_json(key).is_ok_and(|content| content == wanted) {
+            if !text.is_empty() && draft.text_json(key).is_ok_and(|content| content == wanted) {
                 return Ok(());
             }
             draft.text_clear(key)?;
@@ -126,19 +136,54 @@ impl<'a> Writer<'a> {
         self.commit()
     }
 
+    /// Makes a document read `text`, and keeps the characters that it begins and ends with already.
+    fn edit_text(&mut self, key: &Key, text: &str) -> Result<(), Problem> {
+        let old = self.step(|draft| {
+            draft.text_hold(key)?;
+            let content = draft.text_json(key)?;
+            match draft.text_read(key) {
+                Ok(old) if content == plain_json(&old) => Ok(old),
+                _ => draft.text_clear(key).map(|()| String::new()),
+            }
+        })?;
+        let Splice { mut index, len, mut chunk } = Splice::between(&old, text);
+        if len > 0 {
+            self.text_step(0, |draft| draft.text_remove(key, index, len))?;
+        }
+        while !chunk.is_empty() {
+            let (piece, rest) = chunk.split_at(chunk.floor_char_boundary(MAX_TEXT));
+            self.text_step(piece.len(), |draft| draft.text_insert(key, index, piece))?;
+            index = index.saturating_add(u32::try_from(piece.encode_utf16().count()).unwrap_or(u32::MAX));
+            chunk = rest;
+        }
+        self.commit()
+    }
+
+    /// Commits first if the turn's edits of a text would not fit in one update with `bytes` more.
+    fn text_step(
+        &mut self,
+        bytes: usize,
+        edit: impl Fn(&mut Draft) -> Result<(), DraftError>,
+    ) -> Result<(), Problem> {
+        if self.draft.bytes() >= COMMIT_BYTES || self.draft.bytes() + bytes > MAX_TEXT {
+            self.commit()?;
+        }
+        self.step(edit)
+    }
+
+    /// Leaves the turn open that makes the update visible.
     fn merge_update(&mut self, key: &Key, update: &[u8]) -> Result<(), Problem> {
         self.commit()?;
         match self.step(|draft| draft.text_split_update(key, update))? {
-            Upload::Whole(news) => self.step(|draft| draft.text_apply_update(key, &news))?,
+            Upload::Whole(news) => self.step(|draft| draft.text_apply_update(key, &news)),
             Upload::Pieces(pieces) => {
                 for piece in &pieces {
                     self.step(|draft| draft.text_stage(key, piece))?;
                     self.commit()?;
                 }
-                self.step(|draft| draft.text_publish(key, &pieces))?;
+                self.step(|draft| draft.text_publish(key, &pieces))
             }
         }
-        self.commit()
     }
 
     fn for_each<T>(
