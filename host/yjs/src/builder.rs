@@ -7,8 +7,9 @@ use numax_crdt::text::{Deletes, Ranges};
 
 use crate::{
     Error, MAX_EDIT,
+    garbage::Garbage,
     input::Input,
-    structs::{GAP, Struct, TYPE},
+    structs::{COLLECTED, GAP, Struct},
     update::{Run, Update},
 };
 
@@ -16,7 +17,7 @@ use crate::{
 const RUN: usize = 16 << 10;
 
 /// Bytes that a struct takes besides its content, usually.
-const STRUCT_OVERHEAD: usize = 16;
+pub(crate) const STRUCT_OVERHEAD: usize = 16;
 
 #[derive(Default)]
 struct Builder<'a> {
@@ -26,11 +27,14 @@ struct Builder<'a> {
     bytes: Vec<u8>,
     /// The latest struct, which the next one may continue.
     last: Option<Struct<'a>>,
+    /// Consecutive values may be entries of one map key. They can be joined only after overwritten ones have lost their content.
+    joins_values: bool,
 }
 
 impl<'a> Builder<'a> {
     fn push(&mut self, item: Struct<'a>) {
-        if !self.last.as_mut().is_some_and(|last| last.size() + item.size() < RUN && last.try_append(&item)) {
+        let last = self.last.as_mut().filter(|last| last.size() + item.size() < RUN);
+        if !last.is_some_and(|last| last.try_append(&item, self.joins_values)) {
             self.write_last();
             self.last = Some(item);
         }
@@ -105,14 +109,19 @@ impl Update {
         }
     }
 
-    /// The same update with neighbouring structs joined, and without the content of `deletes`.
-    pub(crate) fn stripped(&self, deletes: &Deletes, strip: Strip) -> Result<Self, Error> {
-        let (mut builder, none) = (Builder::default(), Ranges::default());
+    /// The same update with neighbouring structs joined, and without deleted content and garbage. `deletes` and `garbage` are
+    /// those of the whole document.
+    pub(crate) fn stripped(&self, deletes: &Deletes, garbage: &Garbage, strip: Strip) -> Result<Self, Error> {
+        let (mut builder, none) = (Builder { joins_values: true, ..Builder::default() }, Ranges::default());
         for ((client, _), run) in &self.runs {
             let deleted = deletes.get(client).unwrap_or(&none);
             for item in run.structs(*client) {
                 let mut item = item?;
-                if is_strippable(&item) && (strip == Strip::All || savings(&item, deleted) > 0) {
+                if garbage.is_collected(&item) {
+                    item = item.collected();
+                } else if garbage.is_overwritten(&item) {
+                    item = item.without_content();
+                } else if !item.content.is_empty() && (strip == Strip::All || savings(&item, deleted) > 0) {
                     for (start, end) in deleted.within(item.clock, item.end) {
                         if item.clock < start {
                             builder.push(item.split_to(start)?);
@@ -125,28 +134,46 @@ impl Update {
                 }
             }
         }
-        Ok(builder.finish(self.deletes.clone()))
+        Ok(builder.finish(widened(&self.deletes, deletes)))
     }
 
-    /// About how many bytes [`stripped`](Self::stripped) would save.
-    pub(crate) fn savings(&self, deletes: &Deletes) -> usize {
+    /// About how many of its bytes belong to the units `ids`.
+    pub(crate) fn bytes_of(&self, ids: &Deletes) -> usize {
         let mut sum = 0;
-        for (client, deleted) in deletes {
-            for run in self.runs_of(*client).filter(|run| deleted.within(run.clock, run.end).next().is_some())
+        for (client, ranges) in ids {
+            for run in self.runs_of(*client).filter(|run| ranges.within(run.clock, run.end).next().is_some())
             {
-                let items = run.structs(*client).map_while(Result::ok).filter(is_strippable);
-                sum += items.map(|item| savings(&item, deleted)).sum::<usize>();
+                for item in run.structs(*client).map_while(Result::ok).filter(|item| item.kind != COLLECTED) {
+                    let is_whole = ranges.covers(item.clock, item.end);
+                    sum += savings(&item, ranges) + if is_whole { STRUCT_OVERHEAD } else { 0 };
+                }
             }
         }
         sum
     }
+
+    /// The same without decoding. It counts each unit as a struct of its run's average size.
+    pub(crate) fn rough_bytes_of(&self, ids: &Deletes) -> usize {
+        let of_run = |((client, _), run): (&(u64, u32), &Run)| {
+            let ranges = ids.get(client)?.within(run.clock, run.end);
+            let units: u64 = ranges.map(|(start, end)| u64::from(end - start)).sum();
+            usize::try_from((run.bytes.len() as u64 * units.min(run.count)).checked_div(run.count)?).ok()
+        };
+        self.runs.iter().filter_map(of_run).sum()
+    }
 }
 
-/// A deleted type is kept, because its children still name it as their parent.
-fn is_strippable(item: &Struct<'_>) -> bool {
-    item.kind != TYPE && !item.content.is_empty()
+/// The ranges of `all` that contain those of `own`. Scattered deletions become one range when their surroundings are deleted too.
+fn widened(own: &Deletes, all: &Deletes) -> Deletes {
+    let widen = |(client, own): (&u64, &Ranges)| {
+        let all = all.get(client).into_iter().flat_map(Ranges::iter);
+        let containing = all.filter(|(start, end)| own.within(*start, *end).next().is_some());
+        (*client, Ranges::collect(containing.collect()))
+    };
+    own.iter().map(widen).collect()
 }
 
+/// About how many bytes of a struct's content it saves to drop `deleted`.
 fn savings(item: &Struct<'_>, deleted: &Ranges) -> usize {
     let (mut units, mut cuts) = (0, 0);
     for (start, end) in deleted.within(item.clock, item.end) {

@@ -3,6 +3,8 @@
 //! A compaction is part of a batch, so nodes that cannot read segments end with the same rows. It removes only segments whose
 //! content it writes again. Concurrent compactions can therefore duplicate content, but never lose any.
 
+use std::cmp::Reverse;
+
 use bytes::Bytes;
 use numax_crdt::text::{Clocks, Deletes};
 
@@ -10,7 +12,7 @@ use crate::{
     RichDocument, RowChange,
     builder::Strip,
     segment::{Segment, Source},
-    update::{Update, common},
+    update::Update,
 };
 
 /// Segments are merged with others of their size class, so that a byte is rewritten only a few times.
@@ -38,14 +40,17 @@ impl RichDocument {
         let mut groups: Vec<Vec<Bytes>> =
             SIZE_CLASSES.iter().filter_map(|class| self.full_class(class, budget.rows / 4)).collect();
         let is_candidate = |segment: &Segment| {
-            segment.size() >= MIN_REWRITTEN && segment.waste.is_none_or(|waste| waste >= segment.size() / 4)
+            segment.size() >= MIN_REWRITTEN && (!segment.is_examined || segment.waste >= segment.size() / 4)
         };
         if groups.is_empty() && !self.segments.values().any(is_candidate) {
             return Vec::new();
         }
         let (deletes, mut unread) = (Update::deletes_of(&self.updates()), budget.read);
         let candidates = self.segments.iter().filter(|(_, segment)| is_candidate(segment));
-        for (id, size) in candidates.map(|(id, segment)| (id.clone(), segment.size())).collect::<Vec<_>>() {
+        let mut candidates: Vec<_> =
+            candidates.map(|(id, segment)| (Reverse(segment.waste), id.clone(), segment.size())).collect();
+        candidates.sort_unstable();
+        for (_, id, size) in candidates {
             let Some(left) = unread.checked_sub(size) else { break };
             unread = left;
             groups.extend(self.examine(id, &deletes));
@@ -70,17 +75,17 @@ impl RichDocument {
     /// The group in which to rewrite a segment, if much of it is deleted or is also in another segment.
     fn examine(&mut self, id: Bytes, deletes: &Deletes) -> Option<Vec<Bytes>> {
         let segment = self.segments.get_mut(&id)?;
-        if *segment.waste.insert(segment.update.savings(deletes)) >= segment.size() / 4 {
+        segment.measure_waste(deletes, &self.garbage);
+        segment.is_examined = true;
+        // Less than the share that makes it a candidate, so that the next small deletion does not make it one again.
+        if segment.waste >= segment.size() / 5 {
             return Some(vec![id]);
         }
-        let units = |ids: &Deletes| -> u64 {
-            ids.values().flat_map(|ranges| ranges.iter()).map(|(start, end)| u64::from(end - start)).sum()
-        };
-        let (ids, size) = (segment.update.ids(), segment.size());
+        let (update, size) = self.segments.get(&id).map(|segment| (&segment.update, segment.size()))?;
+        let half = update.bytes_of(&update.ids()) / 2;
         let mut others =
             self.segments.iter().filter(|(other, segment)| **other != id && segment.size() <= 4 * size);
-        let (other, _) =
-            others.find(|(_, other)| 2 * units(&common(&ids, &other.update.ids())) > units(&ids))?;
+        let (other, _) = others.find(|(_, other)| update.bytes_of(&other.update.ids()) > half)?;
         Some(vec![other.clone(), id])
     }
 
@@ -96,7 +101,8 @@ impl RichDocument {
         }
         budget.read = budget.read.checked_sub(size)?;
         let union = Update::union(&updates, &Clocks::new()).ok()?;
-        let (id, merged) = Segment::new(union.stripped(deletes, Strip::IfSmaller).ok()?, Source::Compaction);
+        let stripped = union.stripped(deletes, &self.garbage, Strip::IfSmaller).ok()?;
+        let (id, merged) = Segment::new(stripped, Source::Compaction);
         let rows = budget.rows.checked_sub(changes.len() + merged.rows(&id).len())?;
         *budget = Budget { write: budget.write.checked_sub(merged.size())?, rows, ..*budget };
         for id in group {

@@ -12,13 +12,15 @@ use numax_crdt::{
 use crate::{
     Error, MAX_DOCUMENT, MAX_EDIT, Piece,
     builder::Strip,
+    garbage::Garbage,
     outline::Outline,
     segment::{self, Segment, Source, damaged},
     update::{Update, common},
 };
 
-/// Bytes up to which a diff is rewritten without deleted content. A larger one is copied as it is stored.
-const STRIPPED_DIFF: usize = 1 << 20;
+/// Bytes up to which a diff is rewritten without deleted content. A larger one is copied as it is stored, unless much of
+/// the document is waste.
+pub(crate) const STRIPPED_DIFF: usize = 1 << 20;
 
 /// A write to a row of [`Kind::DOC_SEGMENTS`](numax_crdt::Kind::DOC_SEGMENTS).
 #[derive(Debug)]
@@ -37,11 +39,15 @@ pub struct RichDocument {
     /// What was written while the document was plain, here or on any other node.
     plain: Update,
     pub(crate) segments: BTreeMap<Bytes, Segment>,
-    written: Update,
+    pub(crate) written: Update,
     /// Uploaded pieces that the open turn makes visible.
     pub(crate) published: Vec<Piece>,
     /// Brought up to date only to check an update.
     outline: Outline,
+    /// What the latest sweep found.
+    pub(crate) garbage: Garbage,
+    /// About how many bytes were inserted or deleted since then.
+    pub(crate) unswept: usize,
 }
 
 impl RichDocument {
@@ -78,13 +84,16 @@ impl RichDocument {
                 self.plain = Update::decode(&text::read(plain)?.0.write_update()).map_err(|_| damaged())?;
             }
             for (id, entry) in &index {
-                if !self.segments.contains_key(id) {
-                    self.segments
-                        .extend(Segment::load(segments, id, entry)?.map(|segment| (id.clone(), segment)));
+                if !self.segments.contains_key(id)
+                    && let Some(segment) = Segment::load(segments, id, entry)?
+                {
+                    self.count_loaded(&segment);
+                    self.segments.insert(id.clone(), segment);
                 }
             }
             self.segments.retain(|id, _| index.binary_search_by_key(&id, |(id, _)| id).is_ok());
             if self.segments.len() == index.len() {
+                self.sweep_for_readers();
                 return Ok(version);
             }
             if text::version(plain)? == version {
@@ -99,7 +108,7 @@ impl RichDocument {
         stored.chain(published).chain([&self.plain, &self.written]).collect()
     }
 
-    fn size(&self) -> usize {
+    pub(crate) fn size(&self) -> usize {
         self.segments.values().map(Segment::size).sum::<usize>() + self.plain.size() + self.written.size()
     }
 
@@ -109,7 +118,8 @@ impl RichDocument {
             let ranges: usize = update.deletes.values().map(|ranges| 64 + ranges.memory()).sum();
             1024 + 128 * update.runs.len() + ranges
         };
-        self.size() + self.outline.memory() + self.updates().iter().map(tables).sum::<usize>()
+        let analyses = self.outline.memory() + self.garbage.memory();
+        self.size() + analyses + self.updates().iter().map(tables).sum::<usize>()
     }
 
     /// The state vector.
@@ -132,14 +142,23 @@ impl RichDocument {
     /// A segment is damaged, as for every function here.
     pub fn diff(&self, known: &Clocks) -> Result<Vec<u8>, Error> {
         let diff = Update::union(&self.updates(), known)?;
-        Ok(if diff.size() <= STRIPPED_DIFF { diff.stripped(&diff.deletes, Strip::All)? } else { diff }
-            .encode())
+        let waste: usize = self.segments.values().map(|segment| segment.waste).sum();
+        if diff.size() > STRIPPED_DIFF && waste < self.size() / 4 {
+            return Ok(diff.encode());
+        }
+        // A small edit can overwrite a large concurrent one without making a sweep due.
+        let current = (known.is_empty() && self.unswept > 0).then(|| Garbage::of(&diff)).transpose()?;
+        Ok(diff.stripped(&diff.deletes, current.as_ref().unwrap_or(&self.garbage), Strip::All)?.encode())
     }
 
     /// The whole document as compaction would leave it.
     pub(crate) fn compacted(&self) -> Result<Update, Error> {
-        let all = Update::union(&self.updates(), &Clocks::new())?;
-        all.stripped(&all.deletes, Strip::IfSmaller)
+        self.compacted_with(&Update::default())
+    }
+
+    fn compacted_with(&self, news: &Update) -> Result<Update, Error> {
+        let all = Update::union(&[self.updates(), vec![news]].concat(), &Clocks::new())?;
+        all.stripped(&all.deletes, &Garbage::of(&all)?, Strip::IfSmaller)
     }
 
     /// The part of an update that the document lacks.
@@ -183,7 +202,7 @@ impl RichDocument {
 
     pub(crate) fn check_size(&self, news: &Update) -> Result<(), Error> {
         if news.inserts() && self.size() + news.size() > MAX_DOCUMENT {
-            let size = self.compacted()?.size() + news.size();
+            let size = self.compacted_with(news)?.size();
             if size > MAX_DOCUMENT {
                 return Err(Error::LargeDocument(size));
             }
@@ -204,16 +223,12 @@ impl RichDocument {
 
     /// Whether these news only delete, and free more than they take.
     pub fn shrinks(&self, news: &Update) -> bool {
-        !news.inserts()
-            && self.updates().iter().map(|update| update.savings(&news.deletes)).sum::<usize>() >= news.size()
+        !news.inserts() && self.freed_by(&news.deletes) >= news.size()
     }
 
     /// Adds checked news to the open turn.
     pub fn add(&mut self, news: Update) {
-        self.written.runs.extend(news.runs);
-        for (client, ranges) in news.deletes {
-            self.written.deletes.entry(client).or_default().union(ranges);
-        }
+        self.written.extend(news);
     }
 
     /// Whether the open turn has edits.
@@ -228,14 +243,16 @@ impl RichDocument {
 
     /// Turns the open turn's edits into a segment, and compacts others within `budget`. The changes must be committed in one batch.
     pub fn commit(&mut self, budget: &mut crate::Budget) -> Vec<RowChange> {
-        for segment in self.segments.values_mut() {
-            segment.waste = segment.waste.map(|waste| waste + segment.update.savings(&self.written.deletes));
-        }
+        self.count_written();
+        let has_swept = self.sweep_if_due();
         let mut changes = self.compact(budget);
         self.commit_published(&mut changes);
         if self.has_written() {
             let written = std::mem::take(&mut self.written);
             self.insert(Segment::new(written, Source::Edit), &mut changes);
+        }
+        if has_swept {
+            self.measure_new_segments();
         }
         changes
     }

@@ -8,26 +8,35 @@
 //! | `input`, `structs` | Find and check the structs of an update |
 //! | `update`, `builder` | Updates as sets: union, difference, and dropping deleted content |
 //! | `outline` | Causal order and nesting depth |
+//! | `garbage`, `map_entries` | The items of deleted types, and overwritten map entries |
 //! | `segment` | The stored format |
-//! | `document`, `compaction` | A document's segments, and which of them to merge |
+//! | `document`, `sweep`, `compaction` | A document's segments, when to search them for garbage, and which of them to merge |
 //! | `upload` | Updates that take several batches |
-//! | `content`, `json` | Reading and editing with Yrs |
+//! | `clients` | Which client ids are in use |
+//! | `content`, `adapt`, `json` | Reading and editing with Yrs |
 //!
 //! Nothing here performs I/O or reads a clock.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(not(test), warn(clippy::indexing_slicing))]
 
+mod adapt;
 mod builder;
+mod clients;
 mod compaction;
 mod content;
 mod document;
 mod error;
+mod garbage;
 mod input;
 mod json;
+mod map_entries;
 mod outline;
 mod segment;
 mod structs;
+mod sweep;
+#[cfg(test)]
+mod tests;
 mod update;
 mod upload;
 

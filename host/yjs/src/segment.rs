@@ -45,8 +45,10 @@ pub(crate) struct Segment {
     bytes: Bytes,
     /// Bytes of its largest row. That has several copies if several nodes wrote the same segment.
     pub row_bytes: usize,
-    /// About how many bytes are deleted content. Unknown until compaction has examined the segment.
-    pub waste: Option<usize>,
+    /// About how many bytes a compaction would save, as far as that is known.
+    pub waste: usize,
+    /// Whether compaction has measured its waste and compared it with the other segments.
+    pub is_examined: bool,
 }
 
 impl Segment {
@@ -68,7 +70,7 @@ impl Segment {
             run.bytes = bytes.slice(end - run.bytes.len()..end);
         }
         let id = hash(&bytes);
-        (id, Self { update, row_bytes: bytes.len().min(PART), bytes, waste: None })
+        (id, Self { update, row_bytes: bytes.len().min(PART), bytes, waste: 0, is_examined: false })
     }
 
     pub fn size(&self) -> usize {
@@ -104,7 +106,8 @@ impl Segment {
                 format!("the document has format {found}, and this node reads format {VERSION}; upgrade it");
             return Err(RowError::Unavailable(why).into());
         }
-        Ok(Some(Self { update: decode(&bytes).map_err(|_| damaged())?, bytes, row_bytes, waste: None }))
+        let update = decode(&bytes).map_err(|_| damaged())?;
+        Ok(Some(Self { update, bytes, row_bytes, waste: 0, is_examined: false }))
     }
 }
 

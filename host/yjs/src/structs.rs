@@ -20,7 +20,7 @@ pub(crate) const COLLECTED: u8 = 0;
 pub(crate) const DELETED: u8 = 1;
 pub(crate) const JSON: u8 = 2;
 const BINARY: u8 = 3;
-const STRING: u8 = 4;
+pub(crate) const STRING: u8 = 4;
 pub(crate) const EMBED: u8 = 5;
 pub(crate) const FORMAT: u8 = 6;
 pub(crate) const TYPE: u8 = 7;
@@ -136,6 +136,11 @@ impl<'a> Struct<'a> {
         out.extend_from_slice(&self.content);
     }
 
+    /// The encoded parent and key of a map entry without origins.
+    pub fn parent_and_key(&self) -> Option<&'a [u8]> {
+        (self.has_key && !self.place.is_empty()).then_some(self.place)
+    }
+
     /// An upper bound of its encoded bytes.
     pub fn size(&self) -> usize {
         32 + self.place.len() + self.content.len()
@@ -190,11 +195,11 @@ impl<'a> Struct<'a> {
         (self.kind != COLLECTED).then(|| ItemId { client: self.client, clock: self.end - 1 })
     }
 
-    /// Appends `next` if the two can be written as one. Values stay apart, because they may be entries of a map.
-    pub fn try_append(&mut self, next: &Self) -> bool {
+    /// Appends `next` if the two can be written as one. Values are joined only with `joins_values`.
+    pub fn try_append(&mut self, next: &Self, joins_values: bool) -> bool {
         let continues = (next.client, next.clock, next.kind) == (self.client, self.end, self.kind)
             && (next.origin, next.right) == (self.next_origin(), self.right)
-            && matches!(self.kind, COLLECTED | DELETED | STRING);
+            && (matches!(self.kind, COLLECTED | DELETED | STRING) || self.kind == ANY && joins_values);
         if continues {
             self.end = next.end;
             self.content.to_mut().extend_from_slice(&next.content);
@@ -204,5 +209,10 @@ impl<'a> Struct<'a> {
 
     pub fn without_content(self) -> Self {
         Self { kind: DELETED, content: Cow::default(), ..self }
+    }
+
+    /// Only its ids, which Yjs calls a GC struct.
+    pub fn collected(&self) -> Self {
+        Self { client: self.client, clock: self.clock, end: self.end, kind: COLLECTED, ..Self::default() }
     }
 }

@@ -74,6 +74,14 @@ impl Update {
         runs.chain(self.deletes.values().map(|ranges| 12 + 10 * ranges.len())).sum()
     }
 
+    /// Adds an update whose structs it lacks.
+    pub(crate) fn extend(&mut self, news: Self) {
+        self.runs.extend(news.runs);
+        for (client, ranges) in news.deletes {
+            self.deletes.entry(client).or_default().union(ranges);
+        }
+    }
+
     pub(crate) fn runs_of(&self, client: u64) -> impl Iterator<Item = &Run> {
         self.runs.range((client, 0)..=(client, u32::MAX)).map(|(_, run)| run)
     }

@@ -76,7 +76,7 @@ impl RichDocument {
         for piece in pieces {
             let news = self.news(&piece.segment.update)?;
             needed.extend((!news.is_empty()).then(|| piece.clone()));
-            all.runs.extend(news.runs);
+            all.extend(news);
         }
         self.check_size(&all).map(|()| needed)
     }
@@ -87,9 +87,6 @@ impl RichDocument {
     }
 
     pub(crate) fn commit_published(&mut self, changes: &mut Vec<RowChange>) {
-        if self.published.iter().any(|piece| !piece.segment.update.deletes.is_empty()) {
-            self.segments.values_mut().for_each(|segment| segment.waste = None);
-        }
         for piece in std::mem::take(&mut self.published) {
             changes.extend(piece.index_row().map(|(name, value)| RowChange {
                 name,
