@@ -1,6 +1,6 @@
 //! What comes in with dependencies: licences, origins, and holes that are known. `deny.toml` says what is allowed.
 
-use crate::shell;
+use crate::{shell, skips};
 use anyhow::{Context, Result, bail};
 use std::fs;
 use std::path::PathBuf;
@@ -15,7 +15,7 @@ const DATABASE: &str = "target/advisories/advisory-db-3157b0e258782691";
 /// Checks all of it; advisories only with a copy of their database, so that a test never depends on what was published today.
 pub fn check() -> Result<()> {
     if let Some(gap) = check_with(std::env::var_os(ADVISORIES).map(PathBuf::from), shell::run)? {
-        eprintln!("   {gap}");
+        skips::report("part of the dependency check", gap);
     }
     Ok(())
 }
@@ -122,7 +122,7 @@ mod tests {
     #[test]
     fn a_known_hole_fails_and_a_missing_database_does_not_pass_for_a_check() {
         assert!(check_with(None, quietly).unwrap().unwrap().contains("not checked"));
-        if shell::exists("python3", "--version") {
+        if numax_testing::has_tool("python3") {
             assert_eq!(with_a_hole_in("no-crate-of-ours").unwrap(), None);
             assert!(with_a_hole_in("wasmtime").unwrap_err().to_string().contains("advisories"));
             // It is in the lock file, and nothing builds it.

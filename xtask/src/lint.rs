@@ -19,6 +19,7 @@ const SKIPPED: [&str; 5] = ["target", "dist", "node_modules", "__pycache__", "ve
 
 /// Checks the checkout, and reports the findings of all tools.
 pub fn run() -> Result<()> {
+    Language::require_all_in_ci()?;
     let findings = check(&shell::root(), EXEMPT)?;
     ensure!(findings.is_empty(), "the linters found problems:\n\n{}", findings.join("\n"));
     Ok(())

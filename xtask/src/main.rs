@@ -14,6 +14,7 @@ mod foreground;
 mod fuzz;
 mod gate;
 mod guests;
+mod jobs;
 mod lan;
 #[cfg(test)]
 mod layers;
@@ -25,9 +26,11 @@ mod profile;
 mod release;
 mod setup;
 mod shell;
+mod skips;
 mod small_disk;
 mod statistics;
 mod test;
+mod tier;
 mod tools;
 mod upgrade;
 mod workload;
@@ -47,13 +50,13 @@ struct Cli {
 enum Command {
     /// Set up, build, and run four nodes in four languages; the exit status says whether all agreed.
     Demo(demo::Options),
-    /// Format, clippy, linters, all tests of all languages, whole-product tests.
+    /// Run the linters and the everyday tests of all languages. `--full` runs the long tests.
     Test(test::Options),
     /// Real nodes under faults, with clients that check what they are told.
     Chaos(chaos::Options),
     /// Run a cluster under load and faults for a long time, and check for lost writes and leaks.
     Soak(chaos::soak::Options),
-    /// Fail if sync latency, throughput or memory is more than 5 % worse than in a base revision.
+    /// Fail if instruction counts, sync latency, throughput or memory are worse than in a base revision.
     Gate(gate::Options),
     /// Real nodes in network namespaces, under loss, delay and cuts: figures beside their bars. Needs root.
     Lan(lan::Options),
@@ -61,7 +64,7 @@ enum Command {
     Live(live::Options),
     /// Two builds in one cluster: each node is replaced under load, and put back.
     Upgrade(upgrade::Options),
-    /// Whole-product tests alone: real processes, real guests (part of `test`).
+    /// Whole-product tests alone: real processes, real guests, both tiers (part of `test`).
     Product(product::Options),
     /// Licences, origins and known holes of what comes in with dependencies (part of `test`).
     Dependencies,
@@ -103,7 +106,26 @@ fn main() -> ExitCode {
     if let Some(status) = fuzz::as_wrapper() {
         return status;
     }
-    let done = match Cli::parse().command {
+    let command = Cli::parse().command;
+    let (done, skips) = skips::during(|| run(command));
+    if !jobs::is_job() {
+        skips::print_summary(&skips);
+    }
+    match done {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("\nerror: {error:#}");
+            if error.is::<gate::Inconclusive>() {
+                gate::Inconclusive::EXIT_STATUS.into()
+            } else {
+                ExitCode::FAILURE
+            }
+        }
+    }
+}
+
+fn run(command: Command) -> anyhow::Result<()> {
+    match command {
         Command::Demo(options) => demo::run(&options),
         Command::Test(options) => test::run(&options),
         Command::Chaos(options) => chaos::run(&options),
@@ -122,25 +144,18 @@ fn main() -> ExitCode {
         Command::Platforms(options) => release::platforms::check(&options),
         Command::Release(options) => release::run(&options),
         Command::Bench { rest } => bench(&rest),
-        Command::Sim { rest } => passed_on("numax-sim", &rest),
+        Command::Sim { rest } => simulate(&rest),
         Command::Fuzz(options) => fuzz::run(&options),
         Command::Bindings => setup::toolchain().and_then(|()| setup::bindings()),
-    };
-    match done {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("\nerror: {error:#}");
-            ExitCode::FAILURE
-        }
     }
 }
 
-/// Builds a tool of the workspace and runs it with the caller's arguments.
-fn passed_on(package: &str, rest: &[String]) -> anyhow::Result<()> {
-    setup::toolchain()?;
-    let mut command = shell::cargo();
-    command.args(["run", "--quiet", "--package", package, "--"]).args(rest);
-    shell::run(&mut command)
+/// Builds the simulator and runs it with the caller's arguments.
+fn simulate(rest: &[String]) -> anyhow::Result<()> {
+    // Selecting the program too gives third-party crates the features with which they are already built.
+    let simulator = ["build", "--quiet", "--package=numax-sim", "--bin=numax-sim"];
+    shell::run(shell::cargo().args(simulator).args(setup::PROGRAM))?;
+    shell::run(shell::program(shell::target_dir().join("debug/numax-sim")).args(rest))
 }
 
 /// Builds the benchmarks and the program beside each other, optimised, and runs them.

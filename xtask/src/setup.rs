@@ -1,7 +1,7 @@
 //! What a fresh machine lacks: the toolchain's targets, the program itself, the guests.
 
-use crate::shell;
-use anyhow::{Context, Result, bail};
+use crate::{shell, skips};
+use anyhow::{Context, Result, bail, ensure};
 use std::path::PathBuf;
 
 const TARGETS: [&str; 2] = ["wasm32-wasip1", "wasm32-wasip2"];
@@ -83,14 +83,27 @@ impl Language {
         }
     }
 
-    /// The languages that this machine can build; the others are named on standard error.
+    /// The languages that this machine can build; the others are reported as skipped.
     pub fn available() -> Vec<Self> {
         let (present, absent): (Vec<_>, Vec<_>) =
             Self::ALL.into_iter().partition(|language| language.present());
         for language in absent {
-            eprintln!("   skipped: {} (its toolchain is not on this machine)", language.name());
+            skips::report(language.name(), "its toolchain is not installed");
         }
         present
+    }
+
+    /// Fails if `CI` is set and a toolchain is missing, because CI must test every language.
+    pub fn require_all_in_ci() -> Result<()> {
+        if numax_testing::is_ci() {
+            let missing = Vec::from_iter(Self::ALL.into_iter().filter(|it| !it.present()).map(Self::name));
+            ensure!(
+                missing.is_empty(),
+                "CI is set, but these toolchains are missing: {}; install the prerequisites in CONTRIBUTING.md",
+                missing.join(", ")
+            );
+        }
+        Ok(())
     }
 }
 
@@ -117,24 +130,18 @@ pub const DASHBOARD: &str = "--features=numax-cli/dashboard";
 pub fn dashboard() -> Option<&'static str> {
     let has_npm = Language::JavaScript.present();
     if !has_npm {
-        eprintln!("   skipped: the dashboard (it needs Node.js and npm)");
+        skips::report("the dashboard", "it needs Node.js and npm");
     }
     has_npm.then_some(DASHBOARD)
 }
 
-/// Builds the program and gives its path.
+/// The cargo flags that select the program. The runtime's tests enable `experimental-crdts`, so without it the runtime and the
+/// crates above it would compile twice.
+pub const PROGRAM: [&str; 2] = ["--package=numax-cli", "--features=numax-runtime/experimental-crdts"];
+
+/// Builds the program and gives its path. The demo and the tests share this build.
 pub fn numax() -> Result<PathBuf> {
-    // The runtime's tests switch this feature on. Without it, the runtime and the crates above it would compile twice.
-    program(&["--features=numax-runtime/experimental-crdts"])
-}
-
-/// Builds the program without what can be left out of it: object stores, and all engines but one.
-pub fn small_numax() -> Result<PathBuf> {
-    program(&["--no-default-features", "--config", "xtask/demo.toml"])
-}
-
-fn program(flags: &[&str]) -> Result<PathBuf> {
-    shell::run(shell::cargo().args(["build", "--package", "numax-cli"]).args(dashboard()).args(flags))?;
+    shell::run(shell::cargo().arg("build").args(PROGRAM).args(dashboard()))?;
     let path = shell::target_dir().join("debug").join(format!("numax{}", std::env::consts::EXE_SUFFIX));
     if !path.is_file() {
         bail!("cargo built numax-cli, but {} is not there", path.display());
@@ -176,5 +183,7 @@ pub fn component(numax: &std::path::Path, folder: &str) -> Result<PathBuf> {
 
 /// Generates every binding from `wit/` again.
 pub fn bindings() -> Result<()> {
-    shell::run(shell::cargo().args(["run", "--quiet", "--package", "numax-guest", "--example", "generate"]))
+    let packages = ["--package=numax-guest", "--package=numax-features"];
+    shell::run(shell::cargo().args(["build", "--quiet", "--example=generate"]).args(packages))?;
+    shell::run(&mut shell::program(shell::target_dir().join("debug/examples/generate")))
 }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::{env, fmt, fs};
 
-/// The error of a step that cannot run on this machine, with the reason.
+/// The error of a step or test that cannot run on this machine, with the reason. A test that returns it counts as skipped.
 #[derive(Debug)]
 pub struct Unavailable(pub String);
 

@@ -40,7 +40,7 @@ pub fn run(options: &Options) -> Result<()> {
     setup::toolchain()?;
     let numax = match &options.program {
         Some(program) => std::path::absolute(program)?,
-        None => step("build numax (the first time this compiles every dependency)", setup::small_numax)?,
+        None => step("build numax (the first time this compiles every dependency)", setup::numax)?,
     };
     let mut guests = Vec::new();
     for language in Language::available() {

@@ -1,6 +1,6 @@
 //! `cargo xtask test --others`: tests against programs of others, and those that need root.
 //!
-//! What a machine cannot do is said and skipped. Each case of a network runs in a process with namespaces of its own, in which it may
+//! A test that this machine cannot run is reported as skipped. Each case of a network runs in a process with namespaces of its own, in which it may
 //! build a [`Lan`](crate::lan::hosts::Lan), and with which all that it started ends.
 
 mod browser;
@@ -15,9 +15,10 @@ mod telemetry;
 mod terraform;
 mod transport;
 
-use crate::lan::hosts::Process;
+use crate::jobs::{self, Job, Tally};
 use crate::lan::network::{self, CURL, DNSMASQ, Tool};
-use crate::{lan, setup, shell};
+use crate::setup::{self, Language};
+use crate::{lan, skips};
 use anyhow::{Context, Result, ensure};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -72,7 +73,7 @@ pub struct Options {
     /// Runs instead the tests against programs of others and those that need root, or the ones whose name contains NAME.
     #[arg(long, value_name = "NAME", num_args = 0..=1, default_missing_value = "")]
     pub others: Option<String>,
-    /// Ends after so many seconds, and names the tests that were not reached.
+    /// Ends after so many seconds, and reports the tests that were not reached as skipped.
     #[arg(long, value_name = "SECONDS", requires = "others")]
     within: Option<u64>,
     /// The program to test, instead of building it.
@@ -80,13 +81,19 @@ pub struct Options {
     program: Option<PathBuf>,
 }
 
+/// The reason to skip a test after `--within` has run out.
+const NOT_REACHED: &str = "not reached in time";
+
 /// Runs the cases whose name contains `filter`.
 pub fn run(filter: &str, options: &Options) -> Result<()> {
     if network::given().is_some() {
-        return CASES.iter().find(|(name, ..)| *name == filter).context("no such test")?.2();
+        let (name, _, test) = CASES.iter().find(|(name, ..)| *name == filter).context("no such test")?;
+        return jobs::skip_if_unavailable(name, test());
     }
-    let start = Instant::now();
-    let is_late = || options.within.is_some_and(|seconds| start.elapsed().as_secs() >= seconds);
+    Language::require_all_in_ci()?;
+    let deadline =
+        options.within.and_then(|seconds| Instant::now().checked_add(Duration::from_secs(seconds)));
+    let not_reached = || deadline.is_some_and(|end| Instant::now() >= end).then(|| NOT_REACHED.to_owned());
     let names: Vec<_> =
         CASES.iter().map(|(name, ..)| *name).chain(GUESTS.iter().map(|(name, ..)| *name)).collect();
     ensure!(
@@ -94,23 +101,19 @@ pub fn run(filter: &str, options: &Options) -> Result<()> {
         "no test is called so; there are: {}",
         names.join(", ")
     );
-    let (mut passed, mut skipped, mut failed, mut not_reached) = (0, 0, Vec::new(), Vec::new());
+    let mut tally = Tally::default();
     let mut programs = None;
     for (name, tools, _) in CASES.iter().filter(|(name, ..)| name.contains(filter)) {
-        if is_late() {
-            not_reached.push(*name);
-            continue;
-        }
-        match network::obstacle(tools).map_or_else(|| prepare(name), |why| Ok(Some(why))) {
+        let obstacle = not_reached().or_else(|| network::obstacle(tools));
+        match obstacle.map_or_else(|| prepare(name), |why| Ok(Some(why))) {
             Ok(None) => {}
             Ok(Some(why)) => {
-                eprintln!("   skipped: {name} ({why})");
-                skipped += 1;
+                tally.skip(name, &why);
                 continue;
             }
             Err(error) => {
                 eprintln!("{error:#}");
-                failed.push(*name);
+                tally.failed.push((*name).to_owned());
                 continue;
             }
         }
@@ -118,44 +121,27 @@ pub fn run(filter: &str, options: &Options) -> Result<()> {
             Some(built) => built,
             none => none.insert(lan::programs(options.program.as_deref())?),
         };
-        let ended = shell::step(&format!("others: {name}"), || {
-            let mut case =
-                Process(network::isolated(numax, guest)?.args(["test", "--others", name]).spawn()?);
-            while case.0.try_wait()?.is_none() && !is_late() {
-                std::thread::sleep(Duration::from_millis(50));
-            }
-            Ok(case.0.try_wait()?)
-        })?;
-        match ended {
-            Some(status) if status.success() => passed += 1,
-            Some(_) => failed.push(*name),
-            None => not_reached.push(*name),
+        let mut case = network::isolated(numax, guest)?;
+        case.args(["test", "--others", name]);
+        let job = Job::new(format!("others {name}"), case).until(deadline).run()?;
+        job.print_output();
+        match job.status {
+            Some(_) => tally.add_job(&job),
+            None => tally.skip(name, NOT_REACHED),
         }
     }
     for (name, tools, test) in GUESTS.iter().filter(|(name, ..)| name.contains(filter)) {
-        if is_late() {
-            not_reached.push(*name);
-        } else if let Some(why) = network::install(tools) {
-            eprintln!("   skipped: {name} ({why})");
-            skipped += 1;
-        } else {
-            let numax = options
-                .program
-                .as_deref()
-                .map_or_else(setup::numax, |path| Ok(std::path::absolute(path)?))?;
-            match shell::step(&format!("others: {name}"), || test(&numax)) {
-                Ok(()) => passed += 1,
-                Err(error) => {
-                    eprintln!("{error:#}");
-                    failed.push(*name);
-                }
-            }
+        if let Some(why) = not_reached().or_else(|| network::install(tools)) {
+            tally.skip(name, &why);
+            continue;
         }
+        let numax =
+            options.program.as_deref().map_or_else(setup::numax, |path| Ok(std::path::absolute(path)?))?;
+        let (title, start) = (format!("others {name}"), Instant::now());
+        eprintln!("── {title}");
+        let (result, skips) = skips::during(|| jobs::skip_if_unavailable(name, test(&numax)));
+        let result = result.inspect_err(|error| eprintln!("{error:#}"));
+        tally.add(&title, start.elapsed(), result.is_ok(), !skips.is_empty());
     }
-    println!("others: {passed} passed, {} failed, {skipped} skipped", failed.len());
-    if !not_reached.is_empty() {
-        println!("others: not reached in time: {}", not_reached.join(", "));
-    }
-    ensure!(failed.is_empty(), "failed: {}", failed.join(", "));
-    Ok(())
+    tally.finish("others")
 }

@@ -2,7 +2,8 @@
 
 use crate::lan::hosts::{Lan, Process};
 use crate::lan::network;
-use anyhow::Result;
+use crate::tools::Unavailable;
+use anyhow::{Result, bail};
 
 /// Starts a node with each of these flags, from host 1 on.
 pub fn nodes(lan: &Lan, flags: &[&str]) -> Result<Vec<Process>> {
@@ -37,8 +38,7 @@ pub fn ipv6() -> Result<()> {
     if let Err(error) = (1..=3)
         .try_for_each(|host| lan.run(host, &format!("ip addr add fd00::{host}/64 dev eth0 nodad")).map(drop))
     {
-        eprintln!("   skipped: this kernel has no IPv6 ({error})");
-        return Ok(());
+        bail!(Unavailable(format!("this kernel has no IPv6: {error}")));
     }
     let other = |transport| format!("--listen '[::]:9000' --peer '[fd00::1]:9000' --transport {transport}");
     let mut all = nodes(&lan, &["--listen '[::]:9000'", &other("quic")])?;

@@ -5,6 +5,7 @@ use super::convergence::mesh;
 use crate::cluster::{AGREE, Node};
 use crate::setup::{self, Language};
 use crate::shell;
+use crate::tools::Unavailable;
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
 use std::process::Command;
@@ -76,7 +77,7 @@ pub fn every_call(bench: &Bench) -> Result<()> {
 /// Go's runtime polls after a collection, which must be no commit point.
 pub fn go_collects(bench: &Bench) -> Result<()> {
     if !Language::Go.present() {
-        return Ok(());
+        bail!(Unavailable("it needs Go".into()));
     }
     let wasm = setup::component(&bench.numax, Language::Go.families())?;
     let mut node = Node::new(&bench.numax, &bench.home, "go", &wasm)?;
@@ -198,14 +199,17 @@ pub fn hocuspocus(bench: &Bench) -> Result<()> {
 /// Runs a script of `xtask/yjs` with the URLs of the nodes.
 fn yjs_script(bench: &Bench, script: &str, nodes: &[Node]) -> Result<()> {
     if !Language::JavaScript.present() {
-        eprintln!("   skipped: Yjs editors need node and npm, which are not on this machine");
-        return Ok(());
+        bail!(Unavailable("it needs Node.js and npm".into()));
     }
     let folder = shell::root().join("xtask/yjs");
+    // Cases run side by side, and only one may install.
+    let lock = std::fs::File::open(folder.join("package.json"))?;
+    lock.lock()?;
     if !folder.join("node_modules/@hocuspocus/provider/package.json").is_file() {
         let install = ["--prefix", "xtask/yjs", "ci", "--no-audit", "--no-fund", "--loglevel", "error"];
         shell::run(shell::program("npm").args(install)).context("installing Yjs from npm into xtask/yjs")?;
     }
+    drop(lock);
     let urls = nodes.iter().map(|node| format!("http://{}/", node.http));
     let output = Command::new("node")
         .env("NUMAX", &bench.numax)

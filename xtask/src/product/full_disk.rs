@@ -3,6 +3,7 @@
 use super::Bench;
 use crate::cluster::Node;
 use crate::small_disk::SmallDisk;
+use crate::tools::Unavailable;
 use anyhow::{Result, ensure};
 use std::time::{Duration, Instant};
 
@@ -10,13 +11,8 @@ use std::time::{Duration, Instant};
 const NOTICES: Duration = Duration::from_secs(20);
 
 pub fn refuses_writes_and_goes_on(bench: &Bench) -> Result<()> {
-    let disk = match SmallDisk::mount(&bench.home.join("full").join("data"), 64) {
-        Ok(disk) => disk,
-        Err(error) => {
-            eprintln!("   skipped: a small file system cannot be mounted here ({error:#})");
-            return Ok(());
-        }
-    };
+    let disk = SmallDisk::mount(&bench.home.join("full").join("data"), 64)
+        .map_err(|error| Unavailable(format!("cannot mount a file system: {error:#}")))?;
     let mut node = Node::new(&bench.numax, &bench.home, "full", bench.rust()?)?;
     node.start()?;
     node.ready()?;

@@ -9,6 +9,7 @@ use crate::cluster::AGREE;
 use crate::foreground::Foreground;
 use crate::setup::Language;
 use crate::shell;
+use crate::tools::Unavailable;
 use anyhow::{Context, Result, bail, ensure};
 use std::path::PathBuf;
 use std::process::Command;
@@ -21,8 +22,7 @@ const PORT: usize = 8080;
 /// Follows the guide from its first line to its last.
 pub fn start(bench: &Bench) -> Result<()> {
     if !Language::Python.present() || !shell::exists("curl", "--version") {
-        eprintln!("   skipped: it needs Python and curl");
-        return Ok(());
+        bail!(Unavailable("it needs Python and curl".into()));
     }
     let guide = fs::read_to_string(shell::root().join("docs/guides/start.md"))?;
     let mut reader = Reader { bench, folder: bench.home.clone(), numax: None, urls: Vec::new() };

@@ -4,14 +4,14 @@ use super::Bench;
 use crate::dist::{self, mirror};
 use crate::foreground::Foreground;
 use crate::shell;
-use anyhow::{Result, ensure};
+use crate::tools::Unavailable;
+use anyhow::{Result, bail, ensure};
 use std::fs;
 
 /// It installs, also over a numax that runs; whatever goes wrong is said and leaves nothing behind.
 pub fn installer(bench: &Bench) -> Result<()> {
     if std::env::consts::ARCH != "x86_64" || !shell::exists("curl", "--version") {
-        eprintln!("   skipped: it needs x86_64 and curl");
-        return Ok(());
+        bail!(Unavailable("it needs x86_64 and curl".into()));
     }
     let (out, home) = (bench.home.join("dist"), bench.home.join("a user"));
     let archive = dist::pack(&bench.numax, &out)?;

@@ -1,7 +1,8 @@
 //! Whole-product tests: real processes, real guests of all languages, real sockets, certificates and files.
 //!
 //! A case gets the program, the guests and a folder of its own, and says what is wrong by an error. It never looks
-//! inside: what it needs to know it learns as a user would, over HTTP, from exit codes and from logs.
+//! inside: what it needs to know it learns as a user would, over HTTP, from exit codes and from logs. A case that this machine
+//! cannot run returns [`Unavailable`](crate::tools::Unavailable). Each case runs in its own process, beside another one.
 
 mod apps;
 mod convergence;
@@ -20,9 +21,11 @@ mod security;
 mod shops;
 mod storm;
 
+use crate::jobs::{self, Job, Tally};
 use crate::setup::{self, Language};
 use crate::shell;
-use anyhow::{Result, bail};
+use crate::tier::Tier;
+use anyhow::{Context, Result, bail, ensure};
 use std::path::{Path, PathBuf};
 
 /// Options of `cargo xtask product`.
@@ -37,6 +40,16 @@ pub struct Options {
     /// The program to test, instead of building it.
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
+    /// How many cases run at a time.
+    #[arg(long, value_name = "N", default_value_t = jobs::DEFAULT_WIDTH)]
+    #[arg(value_parser = clap::value_parser!(u8).range(1..))]
+    jobs: u8,
+    /// Run this one case in this process.
+    #[arg(long, hide = true, requires = "program")]
+    case: Option<String>,
+    /// A built guest for `--case`, as LANGUAGE=PATH.
+    #[arg(long, hide = true, requires = "case")]
+    guest: Vec<String>,
 }
 
 /// What a case works with.
@@ -96,44 +109,79 @@ const CASES: &[Case] = &[
     ("a_short_storm_loses_nothing_acknowledged", storm::short),
 ];
 
-/// Builds what the cases need and runs them.
+/// Runs the cases that the filter selects, from both tiers.
 pub fn run(options: &Options) -> Result<()> {
+    if let Some(name) = &options.case {
+        return jobs::skip_if_unavailable(name, run_here(name, options));
+    }
+    Language::require_all_in_ci()?;
+    let names = names(&options.filter)?;
+    ensure!(!names.is_empty(), "no product test has {:?} in its name", options.filter);
+    run_cases(&names, options, |_| {})
+}
+
+/// Runs the cases of one tier, `width` at a time.
+pub fn run_tier(tier: &mut Tier, width: u8) -> Result<()> {
+    let mut names = names("")?;
+    names.retain(|name| tier.includes(&format!("product {name}")));
+    let options = Options { jobs: width, ..Options::default() };
+    run_cases(&names, &options, |job| tier.record_time(job.name.clone(), job.time))
+}
+
+/// The names of the cases that contain `filter`. Apps come first, because they take longest.
+fn names(filter: &str) -> Result<Vec<String>> {
+    let apps = apps::select(filter)?.into_iter().map(|(name, _)| name);
+    let cases = CASES.iter().map(|(name, _)| *name).filter(|name| name.contains(filter));
+    Ok(apps.chain(cases.map(Into::into)).collect())
+}
+
+/// Builds what the cases need, and starts a process for each.
+fn run_cases(names: &[String], options: &Options, mut on_finish: impl FnMut(&jobs::Finished)) -> Result<()> {
+    let xtask = std::env::current_exe()?;
     setup::toolchain()?;
     let numax = match &options.program {
         Some(program) => std::path::absolute(program)?,
         None => shell::step("build numax", setup::numax)?,
     };
-    let cases: Vec<_> = CASES.iter().filter(|(name, _)| name.contains(&options.filter)).collect();
-    // Apps bring their own guests.
-    let languages = if cases.is_empty() { Vec::new() } else { Language::available() };
     let mut guests = Vec::new();
-    for language in languages {
-        let wasm =
-            shell::step(&format!("build the {} guest", language.name()), || setup::guest(&numax, language))?;
-        guests.push((language, wasm));
-    }
-    let (mut passed, mut failed) = (0, Vec::new());
-    let mut run_case = |name: &str, case: &dyn Fn(&Bench) -> Result<()>| {
-        let home = tempfile::Builder::new().prefix("numax-product-").tempdir()?;
-        let bench = Bench { numax: numax.clone(), guests: guests.clone(), home: home.path().to_path_buf() };
-        match shell::step(&format!("product: {name}"), || case(&bench)) {
-            Ok(()) => passed += 1,
-            Err(error) => {
-                failed.push(name.to_owned());
-                eprintln!("   FAILED {error:#}");
-            }
+    // Apps bring their own guests.
+    if CASES.iter().any(|(case, _)| names.iter().any(|name| name == case)) {
+        for language in Language::available() {
+            let name = language.name();
+            let wasm = shell::step(&format!("build the {name} guest"), || setup::guest(&numax, language))?;
+            guests.push(format!("--guest={name}={}", wasm.display()));
         }
-        anyhow::Ok(())
+    }
+    let job = |name: &String| {
+        let mut case = shell::program(&xtask);
+        case.args(["product", "--case", name, &format!("--only={}", options.only)]).args(&guests);
+        case.arg("--program").arg(&numax);
+        Job::new(format!("product {name}"), case)
     };
-    for (name, case) in cases {
-        run_case(name, case)?;
+    let mut tally = Tally::default();
+    jobs::run_all(names.iter().map(job).collect(), options.jobs, |job| {
+        job.print_output();
+        tally.add_job(&job);
+        on_finish(&job);
+    })?;
+    tally.finish("product")
+}
+
+/// Runs one case in this process.
+fn run_here(name: &str, options: &Options) -> Result<()> {
+    let guest = |language: Language| {
+        let prefix = format!("{}=", language.name());
+        options.guest.iter().find_map(|guest| Some((language, guest.strip_prefix(&prefix)?.into())))
+    };
+    let home = tempfile::Builder::new().prefix("numax-product-").tempdir()?;
+    let bench = Bench {
+        numax: options.program.clone().context("--case needs --program")?,
+        guests: Language::ALL.into_iter().filter_map(guest).collect(),
+        home: home.path().to_path_buf(),
+    };
+    if let Some((_, case)) = CASES.iter().find(|(case, _)| *case == name) {
+        return case(&bench);
     }
-    for (name, app) in apps::select(&options.filter)? {
-        run_case(&name, &|bench| apps::run(bench, &app, &options.only))?;
-    }
-    println!("product: {passed} passed, {} failed", failed.len());
-    if !failed.is_empty() {
-        bail!("these whole-product tests failed: {}", failed.join(", "));
-    }
-    Ok(())
+    let (_, app) = apps::select(name)?.pop().with_context(|| format!("there is no product test {name}"))?;
+    apps::run(&bench, &app, &options.only)
 }

@@ -10,13 +10,22 @@ mod workflows;
 
 use crate::dist::VERSION;
 use crate::lan::network;
-use crate::shell;
 use crate::tools::Unavailable;
+use crate::{shell, skips};
 use anyhow::{Result, ensure};
 use report::{Row, Status};
+use std::collections::BTreeSet;
 use std::fs;
 use std::time::Instant;
 use steps::{Context, STEPS, Step};
+
+/// How the skips begin that a release accepts. Any other skip, or a test that was not reached, fails its step.
+const ACCEPTED_SKIPS: [&str; 2] = [
+    // The `dependencies` step checks them.
+    "part of the dependency check (advisories not checked",
+    // It needs `--minutes 20`.
+    "the growth check (",
+];
 
 /// Options of `cargo xtask release`.
 #[derive(clap::Parser)]
@@ -24,7 +33,7 @@ pub struct Options {
     /// Run the checks. Nothing is published.
     #[arg(long, required = true)]
     check: bool,
-    /// Run only these steps. It is an error if one of them cannot run.
+    /// Run only these steps.
     #[arg(long, value_name = "STEPS", value_delimiter = ',', value_parser = STEPS.map(|(name, _)| name))]
     only: Vec<String>,
     /// Leave these steps out.
@@ -45,14 +54,17 @@ pub fn run(options: &Options) -> Result<()> {
     }
     let chart = fs::read_to_string(shell::root().join("deploy/helm/numax/Chart.yaml"))?;
     check_versions(options.tag.as_deref(), &chart)?;
-    let rows = STEPS.map(|step| options.run_step(step));
+    let rows = STEPS.map(|step| {
+        let (row, skips) = skips::during(|| options.run_step(step));
+        with_skips(row, &skips)
+    });
 
     println!("\nRelease check of numax {VERSION}");
     if let Some(program) = &options.context.program {
         println!("The program was given, not built: {}", program.display());
     }
     print!("\n{}", report::table(&rows));
-    let failed = options.failures(&rows);
+    let failed = failures(&rows);
     ensure!(failed.is_empty(), "some steps did not pass; repeat them with --only {}", failed.join(","));
     Ok(())
 }
@@ -75,12 +87,24 @@ impl Options {
         };
         Row { step, status, time: start.elapsed(), note }
     }
+}
 
-    fn failures(&self, rows: &[Row]) -> Vec<&'static str> {
-        let must_run = self.tag.is_some() || !self.only.is_empty();
-        let fails = |status| status == Status::Failed || (must_run && status == Status::Unavailable);
-        rows.iter().filter(|row| fails(row.status)).map(|row| row.step).collect()
+/// Adds a step's skips to its row.
+fn with_skips(mut row: Row, skips: &BTreeSet<String>) -> Row {
+    for skip in skips {
+        let is_accepted = ACCEPTED_SKIPS.iter().any(|accepted| skip.starts_with(accepted));
+        row.note += &format!("\n{}: {skip}", if is_accepted { "accepted skip" } else { "SKIPPED" });
+        if matches!(row.status, Status::Passed | Status::Partial) {
+            row.status = if is_accepted { Status::Partial } else { Status::Failed };
+        }
     }
+    row
+}
+
+/// The steps that failed or could not run. Only `--skip` and `--only` excuse a step.
+fn failures(rows: &[Row]) -> Vec<&'static str> {
+    let fails = |row: &&Row| matches!(row.status, Status::Failed | Status::Unavailable);
+    rows.iter().filter(fails).map(|row| row.step).collect()
 }
 
 fn check_versions(tag: Option<&str>, chart: &str) -> Result<()> {
@@ -131,9 +155,9 @@ mod tests {
             ("chart", |_| bail!(Unavailable("install helm".into()))),
             ("test", |_| bail!("broken")),
         ];
-        for (flags, total, failures) in [
-            ("", "1 passed, 1 FAILED, 1 cannot run", &["test"][..]),
-            ("--skip test", "1 passed, 1 cannot run, 1 skipped", &[]),
+        for (flags, total, failed) in [
+            ("", "1 passed, 1 FAILED, 1 cannot run", &["chart", "test"][..]),
+            ("--skip test", "1 passed, 1 cannot run, 1 skipped", &["chart"]),
             ("--only chart", "1 cannot run, 2 skipped", &["chart"]),
             ("--tag v1", "1 passed, 1 FAILED, 1 cannot run", &["chart", "test"]),
         ] {
@@ -141,7 +165,23 @@ mod tests {
             let rows = steps.map(|step| options.run_step(step));
             let table = report::table(&rows);
             assert!(table.contains(total) && table.contains("install helm"), "{table}");
-            assert_eq!(options.failures(&rows), failures);
+            assert_eq!(failures(&rows), failed);
+        }
+    }
+
+    #[test]
+    fn a_skip_that_is_not_listed_fails_its_step() {
+        let (listed, unreached) = ("the growth check (it needs 20 minutes)", "nginx (not reached in time)");
+        for (skips, status) in [
+            (&[][..], Status::Passed),
+            (&[listed], Status::Partial),
+            (&[unreached], Status::Failed),
+            (&[unreached, listed], Status::Failed),
+        ] {
+            let row = parse("").unwrap().run_step(("test", |_| Ok((Status::Passed, String::new()))));
+            let row = with_skips(row, &skips.iter().map(|skip| (*skip).to_owned()).collect());
+            assert_eq!(row.status, status, "{}", row.note);
+            assert!(skips.iter().all(|skip| row.note.contains(skip)), "{}", row.note);
         }
     }
 }

@@ -16,7 +16,7 @@ Not covered by this command:
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
     Passed,
-    /// It passed, but reported that it left something out.
+    /// It passed, with only the skips that a release accepts.
     Partial,
     Failed,
     /// This machine lacks something that it needs.

@@ -3,11 +3,12 @@
 use super::report::Status;
 use super::{chart, platforms, pods, unit, workflows};
 use crate::dist::{self, binary, mirror, sbom, sign};
+use crate::gate::Inconclusive;
+use crate::lan::network;
 use crate::setup::{self, Language};
-use crate::{dependencies, shell, tools};
-use anyhow::{Context as _, Result, anyhow, ensure};
+use crate::{dependencies, shell, skips, tools};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use std::cell::OnceCell;
-use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -19,7 +20,7 @@ pub type Outcome = Result<(Status, String)>;
 pub type Step = (&'static str, fn(&Context) -> Outcome);
 
 /// In the order in which they run. The quick ones come first.
-pub const STEPS: [Step; 18] = [
+pub const STEPS: [Step; 20] = [
     ("workflows", |_| passed(workflows::lint(), "actionlint, shellcheck, pins, permissions")),
     ("dependencies", |context| Ok((Status::Passed, dependencies::check_all(context.advisories.clone())?))),
     ("sbom", |_| passed(validate_sboms(), "five platforms, CycloneDX 1.5")),
@@ -40,6 +41,8 @@ pub const STEPS: [Step; 18] = [
     }),
     ("test", |context| context.xtask("test", None)),
     ("others", |context| context.xtask("test --others", Some(context.program()?))),
+    // After `others`, which installs clang.
+    ("full", |context| context.xtask("test --full", None)),
     ("docs", |context| context.xtask("docs --run", Some(context.program()?))),
     ("fuzz", |context| context.xtask(&format!("fuzz --seconds {}", context.fuzz_seconds), None)),
     ("live", |context| {
@@ -48,7 +51,13 @@ pub const STEPS: [Step; 18] = [
     ("soak", |context| {
         context.xtask(&format!("soak --minutes {}", context.minutes), Some(context.program()?))
     }),
-    ("gate", |context| context.xtask("gate --dist", Some(context.program()?))),
+    ("upgrade", |context| context.xtask("upgrade", Some(context.program()?))),
+    ("gate", |context| {
+        if let Some(why) = network::install(&[("valgrind", "valgrind")]) {
+            bail!(tools::Unavailable(why));
+        }
+        context.xtask("gate --dist", Some(context.program()?))
+    }),
 ];
 
 /// The options that steps read, and the program that they share.
@@ -84,7 +93,7 @@ impl Context {
         setup::guest(self.program()?, Language::Rust)
     }
 
-    /// Runs another xtask command, and notes what it says it skipped.
+    /// Runs another xtask command, and records its skips.
     fn xtask(&self, arguments: &str, program: Option<&Path>) -> Outcome {
         let mut command = shell::program(self.xtask.as_ref().context("cannot find xtask's own executable")?);
         command.args(arguments.split(' '));
@@ -92,26 +101,25 @@ impl Context {
             command.arg("--program").arg(program);
         }
         let mut child = command.stderr(Stdio::piped()).spawn()?;
-        let skipped = forward(BufReader::new(child.stderr.take().context("no standard error")?));
+        let forwarded = forward(BufReader::new(child.stderr.take().context("no standard error")?));
         let exit = child.wait()?;
+        ensure!(exit.code() != Some(i32::from(Inconclusive::EXIT_STATUS)), "xtask {arguments}: inconclusive");
         ensure!(exit.success(), "xtask {arguments}: {exit}");
-        let skipped = String::from_iter(skipped?);
-        let status = if skipped.is_empty() { Status::Passed } else { Status::Partial };
-        Ok((status, format!("xtask {arguments}{skipped}")))
+        forwarded?;
+        Ok((Status::Passed, format!("xtask {arguments}")))
     }
 }
 
-/// Prints a command's messages, and returns those about skipped work, each after a line break.
-fn forward(messages: impl BufRead) -> io::Result<BTreeSet<String>> {
-    let mut skipped = BTreeSet::new();
+/// Prints a command's messages, and records the skips among them.
+fn forward(messages: impl BufRead) -> io::Result<()> {
     for line in messages.split(b'\n') {
         let line = String::from_utf8_lossy(&line?).into_owned();
         eprintln!("{line}");
-        if line.trim().starts_with("skipped:") {
-            skipped.insert(format!("\n{}", line.trim()));
+        if let Some(skip) = line.trim().strip_prefix(numax_testing::SKIP_PREFIX) {
+            skips::record(skip.to_owned());
         }
     }
-    Ok(skipped)
+    Ok(())
 }
 
 fn passed(result: Result<()>, note: &str) -> Outcome {

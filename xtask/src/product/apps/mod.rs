@@ -7,6 +7,7 @@ use super::Bench;
 use crate::cluster::Node;
 use crate::setup::Language;
 use crate::shell;
+use crate::tools::Unavailable;
 use anyhow::{Context, Result, bail, ensure};
 use client::Client;
 use std::fs;
@@ -31,11 +32,6 @@ pub fn select(filter: &str) -> Result<Vec<(String, PathBuf)>> {
         apps.retain(|(name, _)| name == filter);
     }
     apps.sort();
-    apps.retain(|(name, app)| {
-        // The upstream server is written in Python.
-        let missing = [language(app), Language::Python].into_iter().find(|language| !language.present());
-        missing.inspect(|it| eprintln!("   skipped: {name} ({} is not on this machine)", it.name())).is_none()
-    });
     Ok(apps)
 }
 
@@ -46,6 +42,10 @@ fn language(app: &Path) -> Language {
 
 /// Runs the cases of an app whose request contains `only`, and reports all that fail.
 pub fn run(bench: &Bench, app: &Path, only: &str) -> Result<()> {
+    // The upstream server is written in Python.
+    if let Some(missing) = [language(app), Language::Python].into_iter().find(|it| !it.present()) {
+        bail!(Unavailable(format!("{} is not installed", missing.name())));
+    }
     if let Ok(expected) = fs::read_to_string(app.join("build-error.txt")) {
         return build_fails(bench, app, &expected);
     }

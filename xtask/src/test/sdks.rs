@@ -1,0 +1,43 @@
+//! The tests that the SDKs have in their own languages.
+
+use crate::jobs::{self, Job, Tally};
+use crate::setup::Language;
+use crate::shell;
+use crate::tier::Tier;
+use anyhow::Result;
+
+/// The language, the name and the arguments of each suite. Go names a skipped test only with `-v`.
+const SUITES: [(Language, &str, &str); 5] = [
+    (Language::Rust, "sdk-rust", "test --all-features --manifest-path sdk-rust/Cargo.toml"),
+    (Language::Go, "sdk-go", "test -C sdk-go -v ./..."),
+    (Language::Go, "visits-go", "test -C examples/visits-go -v ./..."),
+    (Language::JavaScript, "sdk-js", "--prefix sdk-js test"),
+    (Language::Python, "sdk-python", "-m unittest discover -q -s sdk-python/tests -t sdk-python"),
+];
+
+/// Runs the suites of the languages that this machine has.
+pub fn run(tier: &mut Tier, width: u8) -> Result<()> {
+    let (mut suites, mut tally) = (Vec::new(), Tally::default());
+    for (language, name, arguments) in SUITES {
+        if !language.present() {
+            tally.skip(name, &format!("{} is not installed", language.name()));
+            continue;
+        }
+        let mut command = match language {
+            Language::Rust => shell::cargo(),
+            Language::Go => shell::program("go"),
+            Language::JavaScript => shell::program("npm"),
+            Language::Python => shell::program("python3"),
+        };
+        command.args(arguments.split(' '));
+        suites.push(Job::new(name, command));
+    }
+    jobs::run_all(suites, width, |suite| {
+        if !suite.succeeded() {
+            suite.print_output();
+        }
+        tally.add_job(&suite);
+        tier.record_time(format!("(suite) {}", suite.name), suite.time);
+    })?;
+    tally.finish("SDK suites")
+}
