@@ -64,6 +64,10 @@ jobs:
           persist-credentials: false
           fetch-depth: 0
       - uses: ./.github/actions/setup
+      - run: |
+          sudo apt-get update
+          sudo apt-get install --yes valgrind
+      # Exit status 1 is a regression. Status 3 is an inconclusive result, which fails the job too: run it again.
       - run: cargo xtask gate --base "$BASE"
         env:
           BASE: ${{ github.event.pull_request.base.sha }}

@@ -4,8 +4,24 @@ use crate::statistics::{CONFIDENCE, median, median_interval};
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
-/// The largest cost ratio that is accepted.
-const MAX_RATIO: f64 = 1.05;
+/// What sort of quantity a metric is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    Instructions,
+    Time,
+    Memory,
+}
+
+impl Kind {
+    /// The largest cost ratio that is accepted.
+    fn max_ratio(self) -> f64 {
+        match self {
+            // Their medians vary by about 1 %, so both an empty change and a slowdown of 6 % are far from this limit.
+            Self::Instructions => 1.03,
+            Self::Time | Self::Memory => 1.05,
+        }
+    }
+}
 
 /// Something that the gate measures.
 #[derive(Clone, Copy)]
@@ -13,21 +29,22 @@ pub struct Metric {
     pub name: &'static str,
     pub unit: &'static str,
     pub higher_is_better: bool,
+    pub kind: Kind,
 }
 
 /// What the measurements say about a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// The interval rules out a regression of more than 5 %.
+    /// The interval rules out a regression beyond the limit.
     Passed,
     /// The measurements are too noisy for either of the other verdicts.
     Inconclusive,
-    /// The median is more than 5 % worse, and the interval rules out that nothing changed.
+    /// The median is beyond the limit, and the interval rules out that nothing changed.
     Regressed,
 }
 
 impl Verdict {
-    fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::Passed => "passed",
             Self::Inconclusive => "inconclusive",
@@ -58,11 +75,16 @@ impl Comparison {
         Ok(Self { metric, base, new, ratio: median(&ratios), interval })
     }
 
+    /// The samples of the base and of the new program.
+    pub fn samples(&self) -> [&[f64]; 2] {
+        [&self.base, &self.new]
+    }
+
     pub fn verdict(&self) -> Verdict {
-        let (low, high) = self.interval;
-        if self.ratio > MAX_RATIO && low > 1.0 {
+        let ((low, high), limit) = (self.interval, self.metric.kind.max_ratio());
+        if self.ratio > limit && low > 1.0 {
             Verdict::Regressed
-        } else if high > MAX_RATIO {
+        } else if high > limit {
             Verdict::Inconclusive
         } else {
             Verdict::Passed
@@ -78,9 +100,25 @@ impl Comparison {
             "new": { "median": median(&self.new), "runs": self.new },
             "cost_ratio": self.ratio,
             "interval": self.interval,
+            "limit": self.metric.kind.max_ratio(),
             "confidence": CONFIDENCE,
             "verdict": self.verdict().name(),
         })
+    }
+}
+
+/// The verdict on a whole change. Instruction counts stand in for timings that are too noisy, but not for memory.
+/// Without instruction counts, no change passes.
+pub fn overall_verdict(comparisons: &[Comparison]) -> Verdict {
+    let is_undecided =
+        |it: &Comparison| it.metric.kind != Kind::Time && it.verdict() == Verdict::Inconclusive;
+    let has_counts = comparisons.iter().any(|it| it.metric.kind == Kind::Instructions);
+    if comparisons.iter().any(|it| it.verdict() == Verdict::Regressed) {
+        Verdict::Regressed
+    } else if !has_counts || comparisons.iter().any(is_undecided) {
+        Verdict::Inconclusive
+    } else {
+        Verdict::Passed
     }
 }
 
@@ -100,8 +138,8 @@ mod tests {
     use super::*;
     use crate::chaos::Random;
 
-    const LATENCY: Metric = Metric { name: "latency", unit: "ms", higher_is_better: false };
-    const RATE: Metric = Metric { name: "rate", unit: "op/s", higher_is_better: true };
+    const LATENCY: Metric = Metric { name: "latency", unit: "ms", higher_is_better: false, kind: Kind::Time };
+    const RATE: Metric = Metric { name: "rate", unit: "op/s", higher_is_better: true, kind: Kind::Time };
 
     /// How many of 1,000 gates end with `verdict` if the new program's values are `factor` times the base's. The
     /// machine's speed varies threefold between pairs, and by up to `noise` between the runs of a pair.
@@ -136,6 +174,26 @@ mod tests {
     fn heavy_noise_is_inconclusive() {
         assert!(count(Verdict::Regressed, LATENCY, 1.0, 2.0) <= 5);
         assert!(count(Verdict::Inconclusive, LATENCY, 1.0, 2.0) > 950);
+    }
+
+    #[test]
+    fn instruction_counts_decide_when_only_timings_are_noisy() {
+        use Kind::{Instructions, Memory, Time};
+        let (same, slower, noisy) = ([0.99, 1.01], [1.05, 1.07], [0.8, 1.2]);
+        let compare = |(kind, ratios): &(Kind, [f64; 2])| {
+            Comparison::new(Metric { kind: *kind, ..LATENCY }, vec![1.0; 16], ratios.repeat(8)).unwrap()
+        };
+        for (metrics, verdict) in [
+            (vec![(Instructions, same), (Time, noisy), (Memory, same)], Verdict::Passed),
+            (vec![(Instructions, same), (Instructions, slower), (Time, noisy)], Verdict::Regressed),
+            (vec![(Instructions, same), (Time, slower), (Memory, noisy)], Verdict::Regressed),
+            (vec![(Instructions, noisy), (Time, same)], Verdict::Inconclusive),
+            (vec![(Instructions, same), (Memory, noisy)], Verdict::Inconclusive),
+            (vec![(Time, same), (Memory, same)], Verdict::Inconclusive),
+            (vec![(Time, slower)], Verdict::Regressed),
+        ] {
+            assert_eq!(overall_verdict(&Vec::from_iter(metrics.iter().map(compare))), verdict);
+        }
     }
 
     #[test]

@@ -1,29 +1,49 @@
-//! `cargo xtask gate`: fails if the program is more than 5 % slower or larger in memory than a base program.
+//! `cargo xtask gate`: fails if the program executes more instructions, is slower or uses more memory than a base program.
 //!
-//! Figures from another machine or another day cannot show 5 %. The gate therefore measures both programs alternately,
-//! and uses only the ratio within each pair of runs.
+//! Figures from another machine or another day cannot show 5 %. The gate therefore measures both programs, and uses
+//! only the ratio within each pair of samples.
 
 mod base;
+mod callgrind;
 mod comparison;
+mod instructions;
 
 use crate::workload::{GUEST, Workload};
-use crate::{dist, setup, shell};
-use anyhow::{Context, Result, ensure};
-use comparison::{Comparison, Metric, Verdict};
+use crate::{dist, setup, shell, skips};
+use anyhow::{Context, Result, bail, ensure};
+use comparison::{Comparison, Kind, Metric, Verdict};
 use serde_json::{Value, json};
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::{fmt, fs};
+
+/// The error of a gate that could neither pass nor fail the change, with the reason.
+#[derive(Debug)]
+pub struct Inconclusive(String);
+
+impl Inconclusive {
+    /// A regression and any other error exit with 1, and wrong arguments with 2.
+    pub const EXIT_STATUS: u8 = 3;
+}
+
+impl fmt::Display for Inconclusive {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "the gate is inconclusive: {}", self.0)
+    }
+}
+
+impl std::error::Error for Inconclusive {}
 
 /// In the order in which [`measure`] returns them.
 const METRICS: [Metric; 3] = [
-    Metric { name: "sync p99", unit: "ms", higher_is_better: false },
-    Metric { name: "throughput", unit: "op/s", higher_is_better: true },
-    Metric { name: "RSS", unit: "MiB", higher_is_better: false },
+    Metric { name: "sync p99", unit: "ms", higher_is_better: false, kind: Kind::Time },
+    Metric { name: "throughput", unit: "op/s", higher_is_better: true, kind: Kind::Time },
+    Metric { name: "RSS", unit: "MiB", higher_is_better: false, kind: Kind::Memory },
 ];
 
 /// Options of `cargo xtask gate`.
 #[derive(clap::Args)]
+#[command(after_help = "Exit status: 0 passed, 1 regressed or failed to run, 3 inconclusive.")]
 pub struct Options {
     /// The revision to build and compare against [default: the commit in bench/baselines/gate.json]
     #[arg(long, value_name = "REVISION")]
@@ -37,7 +57,10 @@ pub struct Options {
     /// Build with the dist profile, as for a release, instead of the release profile.
     #[arg(long)]
     dist: bool,
-    /// Pairs of runs. More pairs narrow the confidence interval.
+    /// Count instructions, but do not measure latency, throughput and memory.
+    #[arg(long, conflicts_with_all = ["pairs", "writes", "load_ms", "record"])]
+    instructions_only: bool,
+    /// Pairs of timed runs. More pairs narrow the confidence interval.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(8..=1000))]
     pairs: u32,
     /// Writes in each run's latency measurement.
@@ -46,7 +69,7 @@ pub struct Options {
     /// Milliseconds of full load in each run's throughput measurement.
     #[arg(long, default_value_t = 2000, value_parser = clap::value_parser!(u64).range(100..=600_000))]
     load_ms: u64,
-    /// Accept the result, and save it as the baseline for the commit HEAD.
+    /// Accept the result unless it is inconclusive, and save it as the baseline for the commit HEAD.
     #[arg(long)]
     record: bool,
 }
@@ -58,6 +81,10 @@ pub fn run(options: &Options) -> Result<()> {
         let changes =
             shell::output(shell::program("git").args(["status", "--porcelain", "--untracked-files=no"]))?;
         ensure!(changes.is_empty(), "a baseline names a commit; commit these changes first:\n{changes}");
+    }
+    let missing_tool = callgrind::missing_tool();
+    if let Some(tool) = missing_tool {
+        skips::report("the instruction counts", format!("{tool} is not installed"));
     }
     let base_commit = match (&options.base_program, &options.base) {
         (Some(_), _) => None,
@@ -75,18 +102,28 @@ pub fn run(options: &Options) -> Result<()> {
     // Both programs run the base's guest, because a newer SDK may need a newer host.
     let guest = setup::component(&base_program, &source.join(GUEST).to_string_lossy())?;
 
-    let comparisons = compare(options, [&base_program, &program], &guest)?;
+    let (programs, mut comparisons) = ([base_program.as_path(), program.as_path()], Vec::new());
+    if missing_tool.is_none() {
+        comparisons.extend(shell::step("count instructions", || instructions::compare(programs, &guest))?);
+    }
+    if options.instructions_only {
+        skips::report("latency, throughput and memory", "--instructions-only");
+    } else {
+        comparisons.extend(shell::step("measure time and memory", || compare(options, programs, &guest))?);
+    }
+    let verdict = comparison::overall_verdict(&comparisons);
     comparison::print_table(&comparisons);
     let report = json!({
         "commit": head,
         "base_commit": base_commit,
+        "verdict": verdict.name(),
         "machine": { "arch": std::env::consts::ARCH, "cores": std::thread::available_parallelism()? },
         "writes": options.writes,
         "load_ms": options.load_ms,
         "metrics": comparisons.iter().map(Comparison::to_json).collect::<Vec<_>>(),
     });
     save(&report, &shell::target_dir().join("gate/report.json"))?;
-    if options.record {
+    if options.record && missing_tool.is_none() && verdict != Verdict::Inconclusive {
         return save(&report, &shell::root().join(base::BASELINE));
     }
 
@@ -95,14 +132,22 @@ pub fn run(options: &Options) -> Result<()> {
         matching.map(|comparison| comparison.metric.name).collect::<Vec<_>>().join(", ")
     };
     let (inconclusive, regressed) = (names(Verdict::Inconclusive), names(Verdict::Regressed));
-    if !inconclusive.is_empty() {
-        eprintln!("   skipped: a verdict on {inconclusive} (too noisy; use more --pairs)");
+    match (verdict, missing_tool) {
+        (Verdict::Regressed, _) => bail!(
+            "worse than the base: {regressed}\n\
+             Find the cause with `cargo xtask bench flame` or `cargo xtask bench heap`, or accept it with --record."
+        ),
+        (Verdict::Inconclusive, Some(tool)) => {
+            bail!(Inconclusive(format!("install {tool} to count instructions")))
+        }
+        (Verdict::Inconclusive, None) => bail!(Inconclusive(format!(
+            "too much noise in {inconclusive}; repeat it on a quieter machine, or with more --pairs for RSS"
+        ))),
+        (Verdict::Passed, _) if inconclusive.is_empty() => println!("passed"),
+        (Verdict::Passed, _) => {
+            println!("passed on the instruction counts; too noisy to decide: {inconclusive}")
+        }
     }
-    ensure!(
-        regressed.is_empty(),
-        "more than 5 % worse than the base: {regressed}\n\
-         Find the cause with `cargo xtask bench flame` or `cargo xtask bench heap`, or accept it with --record."
-    );
     Ok(())
 }
 
