@@ -5,21 +5,21 @@ mod history;
 mod prerelease;
 
 use crate::cluster::{AGREE, Node, State, agree};
-use crate::{lan, setup};
+use crate::{lan, setup, shell};
 use anyhow::{Context, Result, anyhow, ensure};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
-/// The first release.
-const RELEASE: &str = "3bec7056";
+/// The releases that must upgrade to this build: the first one, and the first with rich documents.
+const RELEASES: [&str; 2] = ["3bec7056", "74d8e197"];
 /// The last build with schema 0.
 const PRERELEASE: &str = "57b55d5";
 
 /// Options of `cargo xtask upgrade`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// The program that the cluster begins with, and that builds the guest [default: built from commit 3bec7056].
+    /// The program that the cluster begins with, and that builds the guest [default: commits 3bec7056 and 74d8e197 in turn].
     old: Option<PathBuf>,
     /// The program that replaces it [default: that of this checkout].
     new: Option<PathBuf>,
@@ -41,22 +41,29 @@ pub fn run(options: &Options) -> Result<()> {
         Some(path) => std::path::absolute(path)?,
         None => setup::numax()?,
     };
-    let home = tempfile::tempdir()?;
     if options.prerelease {
+        let home = tempfile::tempdir()?;
         let old = options.old.clone().map_or_else(|| history::program(PRERELEASE), Ok)?;
         return prerelease::run([&std::path::absolute(old)?, &new], options.thousands, home.path());
     }
-    let (old, guest) = match &options.old {
-        Some(old) => lan::programs(Some(old))?,
-        None => {
-            let old = history::program(RELEASE)?;
-            let example = history::source(RELEASE).join("examples/visits-rust");
-            let guest = setup::component(&old, &example.to_string_lossy())?;
-            (old, guest)
-        }
-    };
-    documents::run([&old, &new], home.path())?;
-    in_turn([&old, &new], &guest, home.path())
+    if let Some(old) = &options.old {
+        let (old, guest) = lan::programs(Some(old))?;
+        return upgrade([&old, &new], &guest);
+    }
+    for release in RELEASES {
+        let old = history::program(release)?;
+        let example = history::source(release).join("examples/visits-rust");
+        let guest = setup::component(&old, &example.to_string_lossy())?;
+        shell::step(&format!("upgrade from {release}"), || upgrade([&old, &new], &guest))?;
+    }
+    Ok(())
+}
+
+/// `programs` are the old and the new program.
+fn upgrade(programs: [&Path; 2], guest: &Path) -> Result<()> {
+    let home = tempfile::tempdir()?;
+    documents::run(programs, home.path())?;
+    in_turn(programs, guest, home.path())
 }
 
 /// A new node joins three old ones; those become new, and then all become old. No request to a running node may fail, and
