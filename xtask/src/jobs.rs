@@ -72,11 +72,12 @@ impl Job {
         let start = Instant::now();
         let mut child = self.command.spawn().with_context(|| format!("cannot start {}", self.name))?;
 
+        let text = |line: &[u8]| String::from_utf8_lossy(line).trim_end().to_owned();
         let (mut lines, mut line) = (Vec::new(), Vec::new());
         let status = loop {
             let status = child.try_wait()?;
-            while reader.read_until(b'\n', &mut line)? > 0 && (line.ends_with(b"\n") || status.is_some()) {
-                lines.push((start.elapsed(), String::from_utf8_lossy(&line).trim_end().to_owned()));
+            while reader.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
+                lines.push((start.elapsed(), text(&line)));
                 line.clear();
             }
             if status.is_some() {
@@ -88,6 +89,9 @@ impl Job {
             }
             thread::sleep(Duration::from_millis(20));
         };
+        if !line.is_empty() {
+            lines.push((start.elapsed(), text(&line)));
+        }
         let skips = Vec::from_iter(lines.iter().filter_map(|(_, line)| skips::parse(&self.name, line)));
         skips.iter().cloned().for_each(skips::record);
         Ok(Finished { name: self.name, status, time: start.elapsed(), lines, skips })
@@ -181,7 +185,7 @@ mod tests {
     fn skips_and_failures_do_not_count_as_passed() {
         let jobs = vec![
             script("a", "echo fine"),
-            script("b", "printf 'skipped: disk (no mount)' >&2"),
+            script("b", "printf 'skipped: disk (no mount)' >&2; sleep 0.1"),
             script("c", "echo 'skipped: disk (no mount)'; exit 1"),
         ];
         let mut tally = Tally::default();
