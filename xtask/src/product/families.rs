@@ -193,7 +193,8 @@ pub fn live_connections(bench: &Bench) -> Result<()> {
 
 /// `numax run --yjs` with the providers from npm. The script starts its own nodes.
 pub fn hocuspocus(bench: &Bench) -> Result<()> {
-    yjs_script(bench, "tests/hocuspocus.test.js", &[])
+    yjs_script(bench, "tests/hocuspocus.test.js", &[])?;
+    yjs_script(bench, "tests/presence.test.js", &[])
 }
 
 /// Runs a script of `xtask/yjs` with the URLs of the nodes.
@@ -205,7 +206,7 @@ fn yjs_script(bench: &Bench, script: &str, nodes: &[Node]) -> Result<()> {
     // Cases run side by side, and only one may install.
     let lock = std::fs::File::open(folder.join("package.json"))?;
     lock.lock()?;
-    if !folder.join("node_modules/@hocuspocus/provider/package.json").is_file() {
+    if !folder.join("node_modules/hocuspocus-provider-2/package.json").is_file() {
         let install = ["--prefix", "xtask/yjs", "ci", "--no-audit", "--no-fund", "--loglevel", "error"];
         shell::run(shell::program("npm").args(install)).context("installing Yjs from npm into xtask/yjs")?;
     }
