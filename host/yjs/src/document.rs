@@ -112,6 +112,11 @@ impl RichDocument {
         self.segments.values().map(Segment::size).sum::<usize>() + self.plain.size() + self.written.size()
     }
 
+    /// About how many bytes of the segments a compaction would save.
+    fn waste(&self) -> usize {
+        self.segments.values().map(|segment| segment.waste.min(segment.size())).sum()
+    }
+
     /// About how many bytes of memory it keeps.
     pub fn memory(&self) -> usize {
         let tables = |update: &&Update| {
@@ -142,8 +147,7 @@ impl RichDocument {
     /// A segment is damaged, as for every function here.
     pub fn diff(&self, known: &Clocks) -> Result<Vec<u8>, Error> {
         let diff = Update::union(&self.updates(), known)?;
-        let waste: usize = self.segments.values().map(|segment| segment.waste).sum();
-        if diff.size() > STRIPPED_DIFF && waste < self.size() / 4 {
+        if diff.size() > STRIPPED_DIFF && self.waste() < self.size() / 4 {
             return Ok(diff.encode());
         }
         // A small edit can overwrite a large concurrent one without making a sweep due.
@@ -201,7 +205,12 @@ impl RichDocument {
     }
 
     pub(crate) fn check_size(&self, news: &Update) -> Result<(), Error> {
-        if news.inserts() && self.size() + news.size() > MAX_DOCUMENT {
+        if news.inserts()
+            && let stored = self.size() + news.size()
+            && stored > MAX_DOCUMENT
+            // The waste is an estimate, so it decides only for a document that is far below the limit without it.
+            && stored - self.waste() > MAX_DOCUMENT / 2
+        {
             let size = self.compacted_with(news)?.size();
             if size > MAX_DOCUMENT {
                 return Err(Error::LargeDocument(size));

@@ -107,11 +107,15 @@ impl Tree {
             Some(neighbour) => (neighbour.parent, neighbour.is_entry),
             None => (item.parent.and_then(|id| self.index(id)), item.parent_and_key().is_some()),
         };
+        let is_in_deleted_type =
+            parent.and_then(|index| self.nodes.get(index as usize)).is_some_and(|it| !it.is_visible());
         let node = Node {
             parent,
             is_entry,
             is_deleted: item.kind == DELETED || covers(deletes, item.client, item.clock, item.end),
-            is_collected: item.kind == COLLECTED || left.into_iter().chain(right).any(|it| it.is_collected),
+            is_collected: item.kind == COLLECTED
+                || is_in_deleted_type
+                || left.into_iter().chain(right).any(|it| it.is_collected),
             ..Node::default()
         };
         let index = u32::try_from(self.nodes.len()).unwrap_or(u32::MAX);
