@@ -194,6 +194,7 @@ pub fn live_connections(bench: &Bench) -> Result<()> {
 /// `numax run --yjs` with the providers from npm. The script starts its own nodes.
 pub fn hocuspocus(bench: &Bench) -> Result<()> {
     yjs_script(bench, "tests/hocuspocus.test.js", &[])?;
+    yjs_script(bench, "tests/replaced.test.js", &[])?;
     yjs_script(bench, "tests/presence.test.js", &[])
 }
 

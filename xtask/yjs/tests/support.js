@@ -32,12 +32,23 @@ export async function startHocuspocus() {
   return Object.assign(server, { url: `ws://127.0.0.1:${port}` });
 }
 
+/** Like a browser's, this socket does not throw when it is closed while connecting, or used while closing. */
+export class BrowserSocket extends WebSocket {
+  constructor(...args) {
+    super(...args);
+    this.on('error', () => {});
+  }
+
+  send(message) {
+    super.send(message, () => {});
+  }
+}
+
 /** Returns a provider that records its `refusal` and its `closes`, and ends with the test. */
 export function open(t, url, name, { headers, ...options } = {}) {
-  class Socket extends WebSocket {
+  class Socket extends BrowserSocket {
     constructor(address) {
       super(address, { headers });
-      this.on('error', () => {}); // closing a socket that is still connecting is an error in `ws`
     }
   }
   const socket = options.websocketProvider
