@@ -12,7 +12,7 @@ fn a_node_and_check_warn_until_the_component_is_rebuilt() {
         ("NumaxError crypto.subtle.digest(", true),
         ("NumaxError const { subtle } = crypto", true),
         ("NumaxError crypto.subtle.digest( numax-fix:stable-bytes", false),
-        ("NumaxError", false),
+        ("NumaxError check the body with crypto.subtle.digest", false),
         ("crypto.subtle.digest(", false),
     ] {
         let text = format!(

@@ -13,8 +13,8 @@ const FIX_MARKER: &str = "numax-fix:stable-bytes";
 /// An error message of the engine, and a class of every version of the SDK.
 const ENGINE_AND_SDK: [&str; 2] = ["SubtleCrypto.digest: data", "NumaxError"];
 
-/// What follows `subtle` in code that uses it, as esbuild prints that code. The engine's own messages have none of these.
-const USES: [&str; 6] = [".digest", ".importKey(", ".importKey.bind(", ";", ",", " }"];
+/// What follows `subtle` in code that uses it, as esbuild prints that code. No message of the engine or SDK has one.
+const USES: [&str; 6] = [".digest(", ".importKey(", ".importKey.bind(", ";", ",", " }"];
 
 /// The warning for a component that numax built before the fix, if its code uses `crypto.subtle`.
 pub(super) fn warning(component: &[u8]) -> Option<&'static str> {
