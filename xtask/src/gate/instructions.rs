@@ -96,6 +96,8 @@ impl Side {
         self.counted.set_counting(false)?;
         let mut peer = self.counted.node.sibling("peer")?;
         peer.join(&[self.counted.node.cluster]);
+        // QUIC acknowledges and retransmits on timers, so its work depends on the speed of the machine.
+        peer.flag("--transport", "tcp");
         peer.flag("--copies", 2);
         peer.flag("--copies-wait", "60s");
         peer.start()?;
