@@ -8,7 +8,7 @@ mod dashboard;
 mod deploy;
 mod keys;
 mod modules;
-mod support;
+pub mod support;
 
 #[cfg(not(feature = "dashboard"))]
 #[test]

@@ -67,3 +67,20 @@ fn rich_documents_of_format_1_are_read() {
     ok(folder.path(), "replay log.jsonl replayed");
     assert_eq!(ok(folder.path(), "get paper --data replayed"), expected("segments-1"));
 }
+
+#[test]
+fn stored_rich_documents_take_edits_and_lose_their_replaced_content() {
+    // The release itself gave a reader of the sheet 44,607 bytes.
+    const SHEET_BYTES_IN_YJS: usize = 695;
+    let release = RELEASES[1];
+    let folder = unpack(release, &["components", "redb"]);
+    let run = |mode| ok(folder.path(), &format!("run guest.wasm --data redb --env MODE={mode}"));
+    let size: usize = run("size").lines().next().unwrap().parse().unwrap();
+    assert!(size <= 2 * SHEET_BYTES_IN_YJS, "a reader loads {size} bytes");
+
+    let edited = expected(release)
+        .replace("\"paper 2;", "\"again;paper 2;")
+        .replace("\"round\":21}]}", "\"round\":21}]},\"title\":[{\"insert\":\"edited\"}]");
+    assert_eq!(run("edit"), edited);
+    assert_eq!(content(folder.path(), "redb"), edited);
+}

@@ -6,6 +6,7 @@ mod migration;
 mod older_apps;
 mod older_settings;
 mod prerelease;
+mod uploads;
 mod wit;
 
 use std::path::{Path, PathBuf};
@@ -14,7 +15,7 @@ use std::process::Command;
 use tempfile::TempDir;
 
 /// The folders of `tests/fixtures`, oldest first.
-const RELEASES: [&str; 1] = ["0.2.0"];
+const RELEASES: [&str; 2] = ["0.2.0", "0.2.0-74d8e197"];
 
 fn fixture(release: &str, name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures").join(release).join(name)
