@@ -103,7 +103,7 @@ fn a_module_is_reloaded_on_one_node_after_the_other_until_one_refuses() {
     assert_eq!(reloaded.out, "web is reloaded on a\nweb is reloaded on b\n");
     assert_eq!(json(folder, &["reload", "reactor", "--data", "a", "--json"])["reloads"], 1);
     run(folder, &[&["reload", "shop"], &both[..]].concat())
-        .expect(1, &["a did not reload shop: no module is called shop", "b was not asked"]);
+        .expect(1, &["a did not reload shop: no module is called shop", "b was skipped"]);
     // The same component, with an import that no node has.
     let mut wasm = std::fs::read(folder.join("web.wasm")).unwrap();
     let (known, unknown) = (b"numax:runtime/counters", b"numax:runtime/abacuses");

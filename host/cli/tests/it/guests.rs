@@ -337,14 +337,14 @@ fn no_folder_is_given_that_will_have_the_key_or_lets_a_module_change_its_policy(
     let [folder, elsewhere] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     guests(folder.path());
     for (write, datastore, why) in [
-        (false, "data", "would show it the datastore"),
+        (false, "data", "would expose the datastore"),
         (true, elsewhere.path().to_str().unwrap(), "reaches web.policy.toml"),
     ] {
         let policy = format!("capabilities.fs = [{{ host = '.', guest = '/a', write = {write} }}]");
         fs::write(folder.path().join("web.policy.toml"), policy).unwrap();
         run(folder.path(), &["run", "web.wasm", "--datastore-path", datastore]).expect(1, &[why]);
     }
-    run(folder.path(), &["check", "web.wasm"]).expect(0, &["would show it the datastore", "network.serve"]);
+    run(folder.path(), &["check", "web.wasm"]).expect(0, &["would expose the datastore", "network.serve"]);
     fs::write(folder.path().join("web.policy.toml"), "capabilities.fs = [{ host = 'no', guest = '/a' }]")
         .unwrap();
     assert!(

@@ -148,10 +148,10 @@ fn names_and_languages_that_cannot_be_say_what_can() {
     let folder = tempfile::tempdir().unwrap();
     for (line, words) in [
         ("new Shop --lang go", "`Shop` is not a valid module name"),
-        ("new Shop --lang go", "Take for example shop"),
-        ("new 7up --lang go", "Take for example my-7up"),
-        ("new a_b..c --lang go", "Take for example a-b-c"),
-        ("new / --lang go", "Take for example my"),
+        ("new Shop --lang go", "For example: shop"),
+        ("new 7up --lang go", "For example: my-7up"),
+        ("new a_b..c --lang go", "For example: a-b-c"),
+        ("new / --lang go", "For example: my"),
         ("new shop", "--lang with one of rust, go, js, ts, python"),
         ("new shop --lang cobol", "python"),
         ("new shop --lang go --template x", "reactive"),

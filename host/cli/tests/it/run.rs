@@ -155,7 +155,14 @@ fn a_variable_that_sets_nothing_is_said() {
     let values = ["run", "--data", "d", "--print-gcounter", "k"];
     let variables = [("NX_PEERZ", "127.0.0.1:1"), ("NX_CLOUD_TOKEN", "x"), ("NX_LOG_FORMAT", "json")];
     let ended = super::program::run_with(folder.path(), &values, &variables);
-    ended.expect(0, &["NX_PEERZ is no setting", "did you mean NX_PEERS?", "NX_CLOUD_TOKEN is no setting"]);
+    ended.expect(
+        0,
+        &[
+            "NX_PEERZ is not a numax setting",
+            "did you mean NX_PEERS?",
+            "NX_CLOUD_TOKEN is not a numax setting",
+        ],
+    );
     run(folder.path(), &["run", "--peer", "nowhere"]).expect(2, &["--peer", "nowhere"]);
     let help = run(folder.path(), &["run", "--help"]).expect(0, &[]);
     assert!(

@@ -85,7 +85,7 @@ fn an_older_signed_policy_cannot_be_put_back() {
 
     folder.write("app.policy.toml", POLICY);
     folder.write(SIGNATURE, &old);
-    folder.verdict(3, &["serial 1", "another one with 2"]);
+    folder.verdict(3, &["serial is 1", "a signature with serial 2"]);
     folder.numax("policy sign app.wasm --serial 2").expect(1, &["has accepted serial 2"]);
     assert_eq!(folder.read(SIGNATURE), old);
     // Where nothing is known of the node's serials.

@@ -109,8 +109,8 @@ fn wrong_input_gets_one_clear_error() {
         (&["replay", "none", "new"], 1, &["none does not exist"]),
         (&["replay", "notes.txt", "new"], 1, &["line 1", "not a JSON object"]),
         (&["replay", "photos", "new"], 1, &["cannot replay photos"]),
-        (&["replay", "log.jsonl", "a"], 1, &["a is there already"]),
-        (&["replay", "log.jsonl", "new", "--storage", "x"], 2, &["`x` is no engine", "redb"]),
+        (&["replay", "log.jsonl", "a"], 1, &["a already exists"]),
+        (&["replay", "log.jsonl", "new", "--storage", "x"], 2, &["`x` is not an engine", "redb"]),
     ];
     for (args, code, words) in table {
         run(folder, args).expect(*code, words);
