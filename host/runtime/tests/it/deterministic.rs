@@ -1,6 +1,5 @@
 //! Runs that repeat: the same seed, the same bytes in the log.
 
-use crate::built;
 use crate::guests::Guest;
 use crate::logs;
 use crate::node::{OPEN, policy};
@@ -73,7 +72,7 @@ async fn run(
         ..ReplicaConfig::new(dir, seed.node_id())
     };
     let replica = Replica::open(config).unwrap();
-    let cache_dir = Some(built::cache().join("code"));
+    let cache_dir = Some(numax_testing::code_cache());
     let engine =
         Engine::new(EngineConfig { cache_dir, deterministic: Some(seed.clone()), ..EngineConfig::default() })
             .unwrap();
