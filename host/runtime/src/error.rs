@@ -49,8 +49,8 @@ pub enum LoadError {
     },
     /// The folder of files that it serves is missing.
     #[error(
-        "{module} serves files, as its policy says under [http], and {} is not there, or is a link; `numax build` puts it \
-         beside the component",
+        "the policy of {module} serves files under [http], but {} is missing or is a symbolic link; `numax build` \
+         creates it beside the component",
         folder.display()
     )]
     Files {
@@ -71,7 +71,7 @@ pub enum LoadError {
     },
     /// Another module could replace its files, or a folder of it.
     #[error(
-        "{module} relies on {}, and {other} can put something in its place, since it may write {}; move it out of there",
+        "{module} relies on {}, which {other} could replace because it may write {}; move it out of that folder",
         path.display(),
         folder.display()
     )]
@@ -119,7 +119,7 @@ docs/guides/legacy.md says what core modules \
     },
     /// The bytes are machine code that somebody compiled before; only the node's own cache may hold such.
     #[error(
-        "{module} is precompiled code, which is never taken from outside; load the .wasm it was made from"
+        "{module} is precompiled code, which numax does not load; load the original .wasm file"
     )]
     Precompiled {
         /// The module's name.
@@ -135,8 +135,7 @@ docs/guides/legacy.md says what core modules \
     },
     /// It is a valid component, with more in it than an instance of this node has room for.
     #[error(
-        "{module} is too large for this node's instances: {detail}; build it with fewer or smaller parts, or make several \
-         modules of it"
+        "{module} is too large for this node's instances: {detail}; reduce its size, or split it into several modules"
     )]
     TooLarge {
         /// The module's name.
@@ -146,8 +145,8 @@ docs/guides/legacy.md says what core modules \
     },
     /// Imports and exports have the right names, but one of them another type than it should.
     #[error(
-        "{module} does not fit: {detail}; it was made against other interfaces of the same name: build it again with the \
-         WIT files, or with an SDK, of numax {}",
+        "{module} does not match this node's interfaces: {detail}; it was built against other interfaces of the \
+         same name: build it again with the WIT files, or with an SDK, of numax {}",
         env!("CARGO_PKG_VERSION")
     )]
     Mismatch {
@@ -169,7 +168,8 @@ docs/guides/legacy.md says what core modules \
     },
     /// The component exports nothing that numax calls.
     #[error(
-        "{module} exports nothing that numax can run: it wants wasi:cli/run, wasi:http/incoming-handler or a handler of numax:runtime. It has: {}",
+        "{module} exports nothing that numax can run: it needs wasi:cli/run, wasi:http/incoming-handler or a \
+         handler of numax:runtime. It exports: {}",
         if .exports.is_empty() { "no exports".to_owned() } else { .exports.join(", ") }
     )]
     Nothing {
@@ -307,14 +307,14 @@ pub enum RunError {
         stack: String,
     },
     /// The guest asked for more memory than it may have.
-    #[error("the guest's memory would pass {limit} MiB; raise memory_max_mb under [quotas] in its policy")]
+    #[error("the guest's memory would exceed {limit} MiB; raise memory_max_mb under [quotas] in its policy")]
     Memory {
         /// The limit, in MiB.
         limit: u64,
     },
     /// The guest holds too many objects of the host.
     #[error(
-        "the guest holds {limit} handles (streams, timers, bodies), which is the limit; it has to drop them"
+        "the guest has reached the limit of {limit} handles (streams, timers, bodies); it must drop those that it no longer needs"
     )]
     Handles {
         /// How many it may hold.
@@ -331,8 +331,8 @@ pub enum RunError {
     Copies(#[from] TooFewCopies),
     /// The guest ended itself in a call that it has to return from.
     #[error(
-        "the guest called exit({code}) while it handled something, {}; a handler has to return: exit is for commands",
-        if *.code == 0 { "which commits what it had written" } else { "which takes back what its turn had written" }
+        "the guest called exit({code}) in a handler, {}; a handler must return, and only a command may exit",
+        if *.code == 0 { "which commits its writes" } else { "which rolls back its turn" }
     )]
     Exit {
         /// What it ended itself with.
@@ -343,17 +343,18 @@ pub enum RunError {
     NoAnswer,
     /// The guest did not begin its answer in time, or went on for too long behind the end of it.
     #[error(
-        "the guest had {0:?} to begin its answer, and as long again after the end of it, and was stopped"
+        "the guest was stopped after the timeout of {0:?}, which applies until its response begins, and again after the response ends"
     )]
     Late(Duration),
     /// A handler did not return when its instance was to end.
     #[error(
-        "a handler did not return within {0:?} (shutdown_timeout) when its instance was to end, and was stopped"
+        "a handler was stopped because it did not return within {0:?} (shutdown_timeout)"
     )]
     Lingers(Duration),
     /// The node, or the module's share of it, is used up.
     #[error(
-        "the node has room for {0}, of which a module gets a share (at least its guarantee_percent in numax.toml, at most the share_percent of its policy), and it is taken; try again"
+        "the module has used its share of the node's capacity of {0}; try again. The share is at least its \
+         guarantee_percent in numax.toml, and at most the share_percent of its policy"
     )]
     Busy(String),
     /// The module does not export what was to be called.

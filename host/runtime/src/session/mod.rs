@@ -48,9 +48,9 @@ const KEPT_PAGES: usize = 256 << 10;
 /// Why what a turn had written is gone.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 enum Lost {
-    #[error("work on a document ended by a fault of numax, and the turn is lost")]
+    #[error("a document operation failed because of a bug in numax; the turn is rolled back")]
     Fault,
-    #[error("the module had no memory left for a document that it edited, and the turn is lost")]
+    #[error("the module had no memory left for a document that it edited; the turn is rolled back")]
     NoMemory,
 }
 
@@ -338,7 +338,7 @@ impl Session {
                     // An edit for a caller that has left would spoil what was loaded, and the next in the queue is about to leave too.
                     let done = match waits.upgrade() {
                         Some(_) => step(draft, &key),
-                        None => Err(DraftError::Unavailable("its caller has left".to_owned())),
+                        None => Err(DraftError::Unavailable("the request was cancelled".to_owned())),
                     };
                     draft.load_inline(false);
                     (done, loading, step)
