@@ -118,7 +118,7 @@ fn a_module_is_signed_with_the_name_and_the_policy_of_its_entry() {
     folder.numax("policy sign ./app.wasm").expect(0, &["signed jobs"]);
     folder.numax("run --require-signature true").expect(0, &[]);
     folder.write("numax.toml", format!("{}\n{entry}", folder.read("numax.toml")));
-    folder.numax("policy verify app.wasm").expect(2, &["as jobs and as app"]);
+    folder.numax("policy verify app.wasm").expect(2, &["as both jobs and app"]);
     folder.numax("policy verify app.wasm --name jobs").expect(0, &[]);
 }
 

@@ -95,7 +95,7 @@ fn wrong_input_gets_one_clear_error() {
         (&["get", "k", "--data", "a"], 1, &["nothing under \"k\"", "numax keys"]),
         (&["get", "k\\q", "--data", "a"], 2, &["KEY", "backslash"]),
         (&["get", &long, "--data", "a"], 2, &["9000 bytes", "at most 8192"]),
-        (&["get", "k", "--family", "list", "--data", "a"], 2, &["`list` is no family", "lists"]),
+        (&["get", "k", "--family", "list", "--data", "a"], 2, &["`list` is not a family", "lists"]),
         (&["keys", "\\x", "--data", "a"], 2, &["PREFIX"]),
         (&["diff", "a"], 2, &["<B>"]),
         (&["diff", "a", "none"], 2, &["none holds no datastore"]),

@@ -200,7 +200,7 @@ async fn certified_nodes_that_send_garbage() {
         (&[&ready, &[1, 0xff, 0xff, 0xff, 0xff]], "4294967295 bytes"),
         (&[&ready, &[1, 0, 0, 0, 0]], "an empty frame"),
         (&[&ready, &[1, 0, 0, 0, 9, 1]], "ended inside a frame"),
-        (&[&ready, &[77, 0, 0, 0, 1, 1]], "stream of class 77"),
+        (&[&ready, &[77, 0, 0, 0, 1, 1]], "class 77"),
         (&[&ready, &[1, 0, 0, 0, 1, 1], &[1, 0, 0, 0, 1, 1]], "second stream of class 1"),
     ];
     for (streams, what) in streams {

@@ -305,7 +305,7 @@ fn wrong_files_say_where() {
         (
             "module = [{ path = \"a\", guarantee_percent = 50 }, { path = \"b\", guarantee_percent = 41 }]",
             "guaranteed 91 percent",
-            "may have 90",
+            "at most 90",
         ),
         ("[network]\npeers = [\"nowhere\"]\n", "`network.peers`", "the port is missing"),
         ("[network]\nallowed_peers = [\"abc\"]\n", "`network.allowed_peers`", "numax ca show"),

@@ -140,7 +140,7 @@ async fn a_name_and_a_route_belong_to_one_module() {
     let site = Site::new().await;
     site.modules.start(site.module("web", "one", "/*")).await.unwrap();
     let error = site.modules.start(site.module("web", "one", "/other")).await.unwrap_err();
-    assert!(error.to_string().contains("called one runs already"), "{error}");
+    assert!(error.to_string().contains("called one is already running"), "{error}");
     let error = site.modules.start(site.module("web", "two", "/*")).await.unwrap_err();
     assert!(error.to_string().contains("one and two both have the route"), "{error}");
     // What it lacks comes free.

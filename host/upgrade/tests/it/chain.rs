@@ -33,7 +33,7 @@ fn each_schema_gets_the_steps_that_it_lacks() {
         assert_eq!(files(&dir.join(KEPT)), before);
 
         let refusal = migrate(dir).unwrap_err().to_string();
-        assert!(refusal.contains("has schema 2") && refusal.contains("writes schema 1"), "{refusal}");
+        assert!(refusal.contains("has schema 2") && refusal.contains("supports schema 1"), "{refusal}");
         let meta = fs::read_to_string(dir.join("meta.json")).unwrap();
         fs::write(dir.join("meta.json"), meta.replace("\"format\": 2", "\"format\": 1")).unwrap();
         assert_eq!(rows(dir), expected_rows("redb"));

@@ -123,7 +123,7 @@ mod tests {
             ("[]", "not a JSON object"),
             ("{}", "`path`"),
             (r#"{"path": "x"}"#, "`path`"),
-            (r#"{"path": "/", "at": 1}"#, "`at` means nothing"),
+            (r#"{"path": "/", "at": 1}"#, "unknown field `at`"),
             (r#"{"path": "/", "at_ms": "1"}"#, "`at_ms` must be a number"),
             (r#"{"path": "/", "method": "G ET"}"#, "not an HTTP method"),
             (r#"{"path": "/", "headers": {"x y": "z"}}"#, "the header `x y`"),
