@@ -39,10 +39,7 @@ pub fn join_cookies(headers: &mut HeaderMap) {
 }
 
 /// The elements of a comma-separated list, over all lines of the header.
-pub fn list<'a>(
-    headers: &'a HeaderMap,
-    name: &str,
-) -> impl DoubleEndedIterator<Item = &'a [u8]> + use<'a> {
+pub fn list<'a>(headers: &'a HeaderMap, name: &str) -> impl DoubleEndedIterator<Item = &'a [u8]> + use<'a> {
     let lines = headers.get_all(name).into_iter();
     let elements = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b','));
     elements.map(<[u8]>::trim_ascii).filter(|element| !element.is_empty())

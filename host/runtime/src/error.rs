@@ -118,9 +118,7 @@ docs/guides/legacy.md says what core modules \
         detail: String,
     },
     /// The bytes are machine code that somebody compiled before; only the node's own cache may hold such.
-    #[error(
-        "{module} is precompiled code, which numax does not load; load the original .wasm file"
-    )]
+    #[error("{module} is precompiled code, which numax does not load; load the original .wasm file")]
     Precompiled {
         /// The module's name.
         module: String,
@@ -347,9 +345,7 @@ pub enum RunError {
     )]
     Late(Duration),
     /// A handler did not return when its instance was to end.
-    #[error(
-        "a handler was stopped because it did not return within {0:?} (shutdown_timeout)"
-    )]
+    #[error("a handler was stopped because it did not return within {0:?} (shutdown_timeout)")]
     Lingers(Duration),
     /// The node, or the module's share of it, is used up.
     #[error(

@@ -63,9 +63,10 @@ pub(crate) fn run(module: &Path, as_json: bool) -> Result<(), Failure> {
 fn obstacles(config: &ModuleConfig, module: &Artifact) -> Vec<String> {
     let policy = module.policy();
     let absent = policy.fs().iter().map(|folder| folder.path()).filter(|folder| !folder.is_dir());
-    let mut all = Vec::from_iter(
-        absent.map(|folder| format!("the policy grants the folder {}, which does not exist", folder.display())),
-    );
+    let mut all =
+        Vec::from_iter(absent.map(|folder| {
+            format!("the policy grants the folder {}, which does not exist", folder.display())
+        }));
     if let Ok(node) = load(&settings::inputs(None, BTreeMap::new()))
         && let Err(refusal) = guarded(&node, config, policy).check(&config.name(), policy)
     {

@@ -23,7 +23,10 @@ mod values;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use numax_crdt::{ApplyError, Key, Kind, LimitError, RowError, RowsInOrder, limits::RESERVED_PREFIX};
+use numax_crdt::{
+    ApplyError, Key, Kind, LimitError, RowError, RowsInOrder,
+    limits::{MAX_TEXT_UPDATE, RESERVED_PREFIX},
+};
 
 pub use batch::LocalBatch;
 use batch::Writes;
@@ -182,9 +185,9 @@ impl Draft {
 
     /// How much the batch has used of the limit that it is closest to, in percent.
     pub fn percent_used(&self) -> usize {
-        // A document's edits have a lower limit than the batch, and are a part of its bytes.
-        let edits = if self.holds_texts() { 100 * self.bytes() / numax_yjs::MAX_EDIT } else { 0 };
-        self.usage.percent_used().max(edits)
+        // A text's edits have a lower limit than the batch, and are a part of its bytes.
+        let edits = if self.holds_texts() { 100 * self.bytes() / MAX_TEXT_UPDATE } else { 0 };
+        self.usage.percent_used().max(edits).max(100 * self.texts.len() / text::MAX_HELD)
     }
 
     /// An upper bound of the bytes that the batch takes in the log, so far.

@@ -28,7 +28,7 @@ const MAX_UNITS: u32 = 1 << 12;
 const SHRINKS: u32 = 12;
 
 /// Texts that one turn may hold.
-const MAX_HELD: usize = 1_000;
+pub(super) const MAX_HELD: usize = 1_000;
 /// Bytes of memory that an empty document takes.
 const EMPTY: u64 = 4 << 10;
 /// The same for each of its items.

@@ -387,6 +387,23 @@ fn a_full_text_that_is_made_smaller_stays_plain() {
 }
 
 #[test]
+fn a_loop_that_commits_at_half_usage_stays_within_the_limits_of_texts() {
+    for (items, texts, bytes) in [(1_200, 1_200, 1), (150, 1, 10_000)] {
+        let mut node = Node::new(1);
+        let mut next = 0;
+        while next < items {
+            node.commit(|draft| {
+                while next < items && draft.percent_used() < 50 {
+                    draft.text_insert(&key(&format!("t{}", next % texts)), 0, &"x".repeat(bytes)).unwrap();
+                    next += 1;
+                }
+            });
+        }
+        assert_eq!(read(&node, "t0").len(), bytes * items / texts);
+    }
+}
+
+#[test]
 fn a_replacement_is_made_whole_or_not_at_all() {
     let (mut node, old) = (Node::new(1), "😀".repeat(2_500));
     node.commit(|draft| draft.text_insert(&key("t"), 0, &old).unwrap());
