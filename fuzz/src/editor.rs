@@ -1,8 +1,8 @@
 //! The y-websocket and hocuspocus messages of editors, and the messages about cursors between nodes.
 
 use bytes::Bytes;
-use numax_live::hocuspocus::{Address, FrameKind, Request};
-use numax_live::{Frame, Presence, Receipts, Sender};
+use numax_yjs_protocols::hocuspocus::{Address, FrameKind, Request};
+use numax_yjs_protocols::{Frame, Presence, Receipts, Sender};
 use std::time::Instant;
 
 /// Reads the input in all three protocols.

@@ -183,7 +183,7 @@ pub fn component(numax: &std::path::Path, folder: &str) -> Result<PathBuf> {
 
 /// Generates every binding from `wit/` again.
 pub fn bindings() -> Result<()> {
-    let packages = ["--package=numax-guest", "--package=numax-features"];
+    let packages = ["--package=numax-builder", "--package=numax-features"];
     shell::run(shell::cargo().args(["build", "--quiet", "--example=generate"]).args(packages))?;
     shell::run(&mut shell::program(shell::target_dir().join("debug/examples/generate")))
 }

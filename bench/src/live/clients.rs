@@ -4,7 +4,7 @@ use anyhow::{Context, Result, ensure};
 use futures_util::stream::SplitSink;
 use futures_util::{SinkExt, StreamExt};
 use numax_crdt::text::Document;
-use numax_live::Frame;
+use numax_yjs_protocols::Frame;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};

@@ -303,7 +303,7 @@ mod tests {
     fn commands_in_the_documents_are_commands() {
         let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         let guides = std::fs::read_dir(root.join("docs/guides")).unwrap().map(|guide| guide.unwrap().path());
-        let others = ["README.md", "examples/README.md", "host/guest/templates/shared/README.md"];
+        let others = ["README.md", "examples/README.md", "host/builder/templates/shared/README.md"];
         let sdks =
             ["rust", "go", "js", "python"].map(|language| root.join(format!("sdk-{language}/README.md")));
         let mut commands = 0;

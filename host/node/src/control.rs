@@ -169,7 +169,8 @@ impl RuntimeControl for Modules {
     async fn delete_key(&self, key: String, family: Option<String>) -> Result<(), Problem> {
         let (replica, name) = (writable(self).await?, key.clone());
         let families =
-            look(self, move |store| numax_rest::look::families_of(store, &name, family.as_deref())).await?;
+            look(self, move |store| numax_store_tools::look::families_of(store, &name, family.as_deref()))
+                .await?;
         let is_replicated = families.iter().any(|family| values::is_replicated(family));
         crate::copies::write(self.node(), replica, is_replicated, move |replica| {
             values::delete(replica, &key, &families)

@@ -17,11 +17,11 @@ use numax_introspect::{
 use numax_net::ca::days_left;
 use numax_net::{NetHandle, Troubles};
 use numax_replica::Health;
-use numax_rest::RestError;
-use numax_rest::store::Store;
 use numax_runtime::QuotaUse;
 use numax_runtime::{Backend, Module, PeerState};
 use numax_snapshots::{Found, Snapshot, quiet};
+use numax_store_tools::RestError;
+use numax_store_tools::store::Store;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::inspector::Report;
@@ -257,11 +257,11 @@ impl RuntimeIntrospection for Modules {
     }
 
     async fn keys(&self, query: KeyQuery) -> Result<KeyPage, Problem> {
-        look(self, move |store| numax_rest::look::keys(store, &query)).await
+        look(self, move |store| numax_store_tools::look::keys(store, &query)).await
     }
 
     async fn values(&self, key: String, query: ValueQuery) -> Result<ValueFacts, Problem> {
-        look(self, move |store| numax_rest::look::values(store, &key, &query)).await
+        look(self, move |store| numax_store_tools::look::values(store, &key, &query)).await
     }
 
     async fn cluster(&self) -> ClusterFacts {

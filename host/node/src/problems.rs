@@ -4,8 +4,8 @@ use std::fmt::Display;
 
 use numax_introspect::Problem;
 use numax_policy::PolicyError;
-use numax_rest::RestError;
 use numax_runtime::{LoadError, RunError, StartError};
+use numax_store_tools::RestError;
 
 use crate::modules::ModuleError;
 

@@ -4,8 +4,8 @@ use std::{cell::RefCell, fs, path::Path, path::PathBuf};
 
 use numax_crdt::NodeId;
 use numax_replica::engine_of;
-use numax_rest::put::{put, remove_local};
 use numax_store::{Engine, Filler};
+use numax_store_tools::put::{put, remove_local};
 
 use crate::{Progress, Snapshot, SnapshotError, error::failed, files};
 

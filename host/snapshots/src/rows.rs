@@ -5,8 +5,8 @@
 
 use std::{fs, path::Path};
 
-use numax_rest::scratch::Scratch;
 use numax_store::{Table, for_each_row};
+use numax_store_tools::scratch::Scratch;
 
 use crate::{
     Progress, Row, Snapshot, SnapshotError,

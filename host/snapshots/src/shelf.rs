@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use numax_rest::scratch::Scratch;
+use numax_store_tools::scratch::Scratch;
 
 use crate::{Progress, Snapshot, SnapshotError, error::failed, files, id, manifest::Manifest};
 

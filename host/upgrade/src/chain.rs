@@ -7,8 +7,8 @@ use std::{
 
 use numax_crdt::NodeId;
 use numax_replica::SCHEMA;
-use numax_rest::scratch::Scratch;
 use numax_store::Engine;
+use numax_store_tools::scratch::Scratch;
 
 use crate::{
     error::{Result, failed},

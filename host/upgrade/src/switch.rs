@@ -13,7 +13,7 @@ use std::{fs, io, path::Path};
 use numax_crdt::NodeId;
 use numax_os::files::{read_regular, sync_dir, sync_file};
 use numax_replica::at_rest::{LOG, ROWS};
-use numax_rest::scratch::Scratch;
+use numax_store_tools::scratch::Scratch;
 use serde_json::{Value, json};
 
 use crate::{

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use clap::Args;
-use numax_guest::{BuildError, BuildOptions, BuildOutput, Progress, build};
+use numax_builder::{BuildError, BuildOptions, BuildOutput, Progress, build};
 use serde_json::json;
 
 use super::{print, print_json};

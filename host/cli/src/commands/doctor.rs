@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use numax_guest::{BuildError, Language, detect, tools};
+use numax_builder::{BuildError, Language, detect, tools};
 use numax_os::files::Space;
 use numax_os::process::raise_open_files;
 use numax_runtime::{Engine, EngineConfig};

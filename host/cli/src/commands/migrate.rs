@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use numax_replica::{Engine, OpenError, SCHEMA};
-use numax_rest::RestError;
+use numax_store_tools::RestError;
 use numax_upgrade::{
     KEPT, Migrated, Options, Outcome, Progress, STEPS, UpgradeError, migrate_backup, migrate_datastore,
 };
@@ -165,7 +165,7 @@ fn change_engine(dir: &Path, options: &Options<'_>) -> Result<Report, Failure> {
     if let Some(to) = to {
         steps.begin(&format!("copying the rows to {to}"));
     }
-    let moved = numax_rest::migrate::migrate(dir, to, |rows| {
+    let moved = numax_store_tools::migrate::migrate(dir, to, |rows| {
         if rows >= next {
             steps.output(&format!("compared {rows} rows"));
             next = rows + EVERY;

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use clap::Args;
-use numax_guest::new::{KINDS, LANGS, Made, new};
-use numax_guest::{BuildError, tools};
+use numax_builder::new::{KINDS, LANGS, Made, new};
+use numax_builder::{BuildError, tools};
 
 use super::print;
 use crate::exit::Failure;

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use numax_net::NodeKey;
-use numax_rest::repair::repair;
+use numax_store_tools::repair::repair;
 use serde_json::json;
 
 use super::{print, print_json};

@@ -1,4 +1,4 @@
-//! The warning about JavaScript components with a vulnerable `crypto.subtle`. The tests of `numax-guest` recognise real ones.
+//! The warning about JavaScript components with a vulnerable `crypto.subtle`. The tests of `numax-builder` recognise real ones.
 
 use super::program::run;
 use std::fs;

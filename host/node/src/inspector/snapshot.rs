@@ -8,8 +8,8 @@ use numax_crdt::{Batch, Key, Kind, Read, RowFacts, Rows, Told, VersionVector, Wr
 use numax_introspect::format::clip;
 use numax_replica::Replica;
 use numax_replica::at_rest::StateView;
-use numax_rest::{escape::escape, summary};
 use numax_store::KvError;
+use numax_store_tools::{escape::escape, summary};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

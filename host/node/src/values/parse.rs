@@ -7,7 +7,7 @@ use bytes::Bytes;
 use numax_crdt::limits::{MAX_FIELD, MAX_VALUE, RESERVED_PREFIX};
 use numax_crdt::{Key, Kind};
 use numax_introspect::KeyWrite;
-use numax_rest::look::{KEYVALUE_PREFIX, LOCAL};
+use numax_store_tools::look::{KEYVALUE_PREFIX, LOCAL};
 use serde_json::Value;
 
 /// A text is replaced in one update, so that a failure keeps the old text. An update holds 1 MiB, including its overhead.
@@ -110,7 +110,7 @@ pub(super) fn deletion(family: &str, key: &str) -> Result<Target, String> {
 }
 
 fn target(name: &str, value: NewValue) -> Result<Target, String> {
-    let key = numax_rest::store::key(name).map_err(|error| error.to_string())?;
+    let key = numax_store_tools::store::key(name).map_err(|error| error.to_string())?;
     let has_prefix = |prefix: &str| key.as_bytes().starts_with(prefix.as_bytes());
     let is_keyvalue =
         has_prefix(KEYVALUE_PREFIX) && matches!(value, NewValue::Map(_) | NewValue::PnCounter(_));
@@ -128,7 +128,7 @@ fn checked_update(update: Vec<u8>) -> Result<Vec<u8>, String> {
 fn bytes(text: &str, limit: usize) -> Result<Bytes, String> {
     // `unescape` also accepts \n, \" and the like, which would silently change JSON text and Windows paths.
     let is_strict = text.split(r"\\").all(|part| part.split('\\').skip(1).all(|rest| rest.starts_with('x')));
-    let bytes = numax_rest::escape::unescape(text).ok().filter(|_| is_strict).ok_or_else(|| {
+    let bytes = numax_store_tools::escape::unescape(text).ok().filter(|_| is_strict).ok_or_else(|| {
         let start = String::from_iter(text.chars().take(80)).replace(char::is_control, " ");
         format!("`{start}` has an invalid escape; write a backslash as \\\\ and a byte as \\xNN")
     })?;

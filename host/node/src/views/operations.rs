@@ -12,8 +12,8 @@ use numax_crdt::{Batch, Kind, NodeId, OpKind, RowName};
 use numax_introspect::Problem;
 use numax_introspect::views::{Operation, OperationPage, OperationQuery};
 use numax_replica::{Applied, Change, Replica};
-use numax_rest::escape::unescape;
-use numax_rest::summary::{content, preview};
+use numax_store_tools::escape::unescape;
+use numax_store_tools::summary::{content, preview};
 use tokio::sync::broadcast::{Receiver, error::TryRecvError};
 
 use super::family;

@@ -7,7 +7,7 @@ use numax_crdt::{BatchHeader, Dot, Kind, Read, Told};
 use numax_introspect::Problem;
 use numax_introspect::views::{RowSummary, SummaryPage, SummaryQuery, ValueDetail, ValueSummary};
 use numax_replica::Replica;
-use numax_rest::summary::{self, PAGE, Summary};
+use numax_store_tools::summary::{self, PAGE, Summary};
 
 use super::family;
 use crate::lock::lock;
@@ -52,7 +52,7 @@ impl Explorer {
         let kind = family(family_name)?
             .ok_or_else(|| Problem::usage("the family is empty; name one, such as maps"))?;
         let absent = || Problem::absent(format!("there is nothing under {key:?} among the {family_name}"));
-        let key = numax_rest::store::key(key).map_err(of_datastore)?;
+        let key = numax_store_tools::store::key(key).map_err(of_datastore)?;
         let view = replica.flushed_view().map_err(unavailable)?;
         let mut value = summary::value(&view, kind, &key).map_err(of_datastore)?.ok_or_else(absent)?;
         let mut rows = summary::rows(&view, kind, &key).map_err(of_datastore)?;

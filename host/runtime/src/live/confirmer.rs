@@ -3,8 +3,8 @@
 use super::close::Close;
 use super::hub::Hub;
 use super::transport::Transport;
-use numax_live::hocuspocus::Reply;
-use numax_live::{Frame, Receipts};
+use numax_yjs_protocols::hocuspocus::Reply;
+use numax_yjs_protocols::{Frame, Receipts};
 use tokio_util::task::AbortOnDropHandle;
 
 #[derive(Default)]

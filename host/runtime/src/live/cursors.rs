@@ -6,7 +6,7 @@
 use super::close::Close;
 use super::room::Room;
 use super::transport::Transport;
-use numax_live::{Frame, RawCursor};
+use numax_yjs_protocols::{Frame, RawCursor};
 use std::sync::Arc;
 use std::time::Instant;
 use tokio::sync::{oneshot, watch};

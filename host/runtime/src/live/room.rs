@@ -6,7 +6,7 @@ use super::context::Context;
 use crate::bus::{HOST_TOPICS, Message};
 use bytes::Bytes;
 use numax_crdt::{Key, Kind};
-use numax_live::{Dropped, Frame, Presence};
+use numax_yjs_protocols::{Dropped, Frame, Presence};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::{Notify, watch};

@@ -5,7 +5,7 @@ use crate::built;
 use crate::client::{get, post};
 use crate::node::{Node, OPEN, engine_with, policy};
 use crate::server::serve_on;
-use numax_guest::{BuildOptions, build};
+use numax_builder::{BuildOptions, build};
 use numax_runtime::{Module, ModuleOptions};
 use serde_json::Value;
 use std::collections::BTreeMap;

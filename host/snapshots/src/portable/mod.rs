@@ -23,8 +23,8 @@ use std::{
 
 use bytes::Bytes;
 use numax_crdt::codec::{Reader, put_bytes};
-use numax_rest::scratch::Scratch;
 use numax_store::{Engine, Filler, MAX_ROW, Table};
+use numax_store_tools::scratch::Scratch;
 
 use crate::{
     Progress, Row, Snapshot, SnapshotError,

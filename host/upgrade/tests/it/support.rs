@@ -7,8 +7,8 @@ use std::{
     process::Command,
 };
 
-use numax_rest::store::Store;
 use numax_store::{Fingerprint, fingerprint};
+use numax_store_tools::store::Store;
 use numax_upgrade::{Options, Outcome, STEPS, UpgradeError, migrate_datastore};
 use tempfile::TempDir;
 

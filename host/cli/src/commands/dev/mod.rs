@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use clap::Args;
-use numax_guest::watch::Files;
-use numax_guest::{BuildError, BuildOptions, BuildOutput, Progress, Project, build, files};
+use numax_builder::watch::Files;
+use numax_builder::{BuildError, BuildOptions, BuildOutput, Progress, Project, build, files};
 use numax_node::ModuleError;
 use numax_node::config::{Inputs, ModuleConfig, NodeConfig, load};
 use numax_policy::Policy;
@@ -191,7 +191,7 @@ impl<'a> Session<'a> {
             () = signals.stopped() => Ok(()),
         };
         screen.leave();
-        numax_guest::stop();
+        numax_builder::stop();
         for site in &mut session.sites {
             site.stop().await;
         }

@@ -83,7 +83,7 @@ impl Site {
         }
         let started = self.threads.spawn(async move {
             let node = Node::start(&config).await.map_err(Failure::failed)?;
-            let modules = Modules::new(&node, &config, numax_guest::cache::code());
+            let modules = Modules::new(&node, &config, numax_builder::cache::code());
             let door = tokio::spawn(door(node.clone(), modules.clone()));
             Ok::<_, Failure>((node, modules, door))
         });

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use numax_guest::{Project, grant, policy};
+use numax_builder::{Project, grant, policy};
 use numax_runtime::Artifact;
 
 use super::screen::Screen;

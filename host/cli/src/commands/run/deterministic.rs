@@ -73,7 +73,7 @@ async fn modules(
 ) -> Result<(), Failure> {
     let deterministic = Some(world.clone());
     let settings = EngineConfig {
-        cache_dir: numax_guest::cache::code(),
+        cache_dir: numax_builder::cache::code(),
         deterministic,
         audit,
         ..EngineConfig::default()

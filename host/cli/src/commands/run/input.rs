@@ -4,15 +4,15 @@
 //! {"at_ms": 0, "method": "POST", "path": "/visits?by=3", "headers": {"content-type": "text/plain"}, "body": "…"}
 //! ```
 //! `at_ms` is the time since the run's beginning and does not go back; method GET, no headers and no body are what is
-//! meant when nothing is said. Bodies are in the form of [`numax_rest::escape`]. Answers are printed in the same form.
+//! meant when nothing is said. Bodies are in the form of [`numax_store_tools::escape`]. Answers are printed in the same form.
 
 use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Method, Request, Response, header};
-use numax_rest::escape::{escape, unescape};
 use numax_runtime::{Deterministic, HttpScript};
+use numax_store_tools::escape::{escape, unescape};
 use serde_json::{Map, Value, json};
 
 use crate::commands::print;

@@ -143,7 +143,7 @@ fn project_of(wasm: &Path) -> Option<PathBuf> {
     let output = numax_policy::OUTPUT.iter().any(|name| folder.ends_with(name));
     let project = folder.parent().filter(|_| output)?;
     let project = if project.as_os_str().is_empty() { Path::new(".") } else { project };
-    numax_guest::detect(project).is_ok().then(|| project.to_path_buf())
+    numax_builder::detect(project).is_ok().then(|| project.to_path_buf())
 }
 
 /// The values of `--env`.

@@ -9,9 +9,9 @@ use numax_node::config::{LogFormat, ModuleConfig, NodeConfig, Transport};
 use numax_node::{ModuleError, Modules, Node, NodeError, State, Status, Telemetry, has_uploads};
 use numax_os::process::raise_open_files;
 use numax_os::signals::{Listener, Signal};
-use numax_rest::store::Store;
-use numax_rest::{RestError, look};
 use numax_runtime::Module;
+use numax_store_tools::store::Store;
+use numax_store_tools::{RestError, look};
 use tokio::task::JoinSet;
 
 use super::print::{self, PrintArgs};
@@ -76,7 +76,7 @@ pub(super) async fn run(config: &NodeConfig, plan: Plan, wanted_values: PrintArg
     let mut with_all = config.clone();
     with_all.modules.extend(plan.modules.iter().filter(|module| !config.modules.contains(module)).cloned());
     with_all.guarantees = ModuleConfig::guarantees(&plan.modules);
-    let modules = Modules::new(&node, &with_all, numax_guest::cache::code());
+    let modules = Modules::new(&node, &with_all, numax_builder::cache::code());
     if plan.lifetime != Lifetime::Plain {
         modules.begin_startup();
     }

@@ -1,8 +1,8 @@
 //! `numax diff`: 0 when the datastores are equal, 1 when they differ, 2 when they could not be compared.
 
-use numax_rest::diff::{Options, diff};
-use numax_rest::escape::unescape;
-use numax_rest::store::{Store, kinds};
+use numax_store_tools::diff::{Options, diff};
+use numax_store_tools::escape::unescape;
+use numax_store_tools::store::{Store, kinds};
 
 use super::args::DiffArgs;
 use super::failure;

@@ -3,7 +3,7 @@
 use std::thread;
 
 use numax_os::signals::{Listener, Signal};
-use numax_rest::scratch;
+use numax_store_tools::scratch;
 
 /// From here on SIGINT, SIGTERM and SIGHUP remove the copies of rows before they end the process. Where that cannot be had
 /// they end it alone, and the next tool removes what is left.

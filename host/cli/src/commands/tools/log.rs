@@ -5,10 +5,10 @@ use std::io::{self, BufWriter, Read, Write};
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use numax_rest::RestError;
-use numax_rest::log::{Filter, Lines, export};
-use numax_rest::names::OriginPattern;
-use numax_rest::store::{key, kinds};
+use numax_store_tools::RestError;
+use numax_store_tools::log::{Filter, Lines, export};
+use numax_store_tools::names::OriginPattern;
+use numax_store_tools::store::{key, kinds};
 
 use super::args::{ExportArgs, LogArgs, LogCommand};
 use super::failure;

@@ -4,8 +4,8 @@ use std::io::{self, BufWriter, Write};
 
 use numax_crdt::limits::RESERVED_PREFIX;
 use numax_introspect::{KeyFacts, KeyQuery, ValueQuery};
-use numax_rest::store::Store;
-use numax_rest::{RestError, look};
+use numax_store_tools::store::Store;
+use numax_store_tools::{RestError, look};
 use serde_json::json;
 
 use super::args::{ExportKeysArgs, GetArgs, InspectArgs, KeysArgs, LookArgs};

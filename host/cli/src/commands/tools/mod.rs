@@ -1,4 +1,4 @@
-//! Tools for datastores: `inspect`, `keys`, `get`, `set`, `remove`, `export`, `import`, `diff`, `log export`, `replay`. What they do is in [`numax_rest`]; here
+//! Tools for datastores: `inspect`, `keys`, `get`, `set`, `remove`, `export`, `import`, `diff`, `log export`, `replay`. What they do is in [`numax_store_tools`]; here
 //! it is asked for and printed.
 
 pub(crate) mod args;
@@ -15,7 +15,7 @@ pub(crate) use look::{export, get, inspect, keys};
 pub(crate) use replay::run as replay;
 pub(crate) use write::{import, remove, set};
 
-use numax_rest::RestError;
+use numax_store_tools::RestError;
 
 use crate::exit::Failure;
 

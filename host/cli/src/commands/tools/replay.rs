@@ -5,7 +5,7 @@ use std::path::Path;
 
 use numax_net::NodeKey;
 use numax_replica::Engine;
-use numax_rest::replay::replay;
+use numax_store_tools::replay::replay;
 use serde_json::json;
 
 use super::args::ReplayArgs;

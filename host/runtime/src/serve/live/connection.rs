@@ -6,7 +6,7 @@ use crate::serve::instances::InstancePool;
 use crate::session::live::Plan;
 use bytes::Bytes;
 use futures_util::future::OptionFuture;
-use numax_live::hocuspocus::Request;
+use numax_yjs_protocols::hocuspocus::Request;
 use std::convert::Infallible;
 use std::pin::pin;
 use std::sync::{Arc, LazyLock, Weak};

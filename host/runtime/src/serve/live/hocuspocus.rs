@@ -13,7 +13,7 @@ use crate::live::{Close, Hub, Output, Transport};
 use bytes::Bytes;
 use futures_util::future::OptionFuture;
 use numax_limits::{LivePermit, LivePool, Reservation};
-use numax_live::hocuspocus::{Address, FrameKind, PING, PONG, Reply, Request};
+use numax_yjs_protocols::hocuspocus::{Address, FrameKind, PING, PONG, Reply, Request};
 use std::collections::{HashMap, VecDeque};
 use std::convert::Infallible;
 use std::hash::BuildHasher;

@@ -4,7 +4,7 @@ use super::client::{Connection, UPGRADE, open, start};
 use crate::node::{Elsewhere, Node, key};
 use crate::server::Server;
 use bytes::Bytes;
-use numax_live::Frame;
+use numax_yjs_protocols::Frame;
 use yrs::sync::{Message, SyncMessage};
 use yrs::updates::{decoder::Decode, encoder::Encode};
 use yrs::{Doc, GetString, ReadTxn, Text, Transact, Update};

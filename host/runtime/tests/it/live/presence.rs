@@ -7,7 +7,7 @@ use crate::logs;
 use crate::node::{Node, load, soon};
 use crate::server::{Server, serve};
 use bytes::Bytes;
-use numax_live::{Cursor, Frame, MAX_STATE};
+use numax_yjs_protocols::{Cursor, Frame, MAX_STATE};
 use std::time::Duration;
 use yrs::Doc;
 

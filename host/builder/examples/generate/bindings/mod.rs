@@ -2,10 +2,10 @@
 //!
 //! A user of an SDK generates nothing: what the generators write stands in the repository, and a test fails when it is
 //! not what they would write from `wit/` now. After a change of `wit/` or of a generator, run
-//! `cargo run -p numax-guest --example generate`.
+//! `cargo run -p numax-builder --example generate`.
 
-use numax_guest::BuildError;
-use numax_guest::wit::{IMPORT_WORLDS, VERSION, write_changed};
+use numax_builder::BuildError;
+use numax_builder::wit::{IMPORT_WORLDS, VERSION, write_changed};
 use numax_policy::Handler;
 use std::fs;
 use std::path::Path;

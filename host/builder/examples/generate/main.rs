@@ -1,4 +1,4 @@
-//! Writes what is generated from `wit/`: `cargo run -p numax-guest --example generate`.
+//! Writes what is generated from `wit/`: `cargo run -p numax-builder --example generate`.
 
 mod bindings;
 

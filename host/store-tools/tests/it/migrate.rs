@@ -1,7 +1,7 @@
 //! Moving rows between engines.
 
 use numax_replica::{Engine, OpenError, Replica, engine_of};
-use numax_rest::{RestError, migrate::migrate};
+use numax_store_tools::{RestError, migrate::migrate};
 
 use crate::node::{Node, run};
 

@@ -5,7 +5,7 @@ use std::fs;
 use numax_crdt::{Kind, NodeId};
 use numax_introspect::{KeyFacts, KeyQuery};
 use numax_replica::Engine;
-use numax_rest::{
+use numax_store_tools::{
     RestError,
     inspect::inspect,
     log::{Filter, export},

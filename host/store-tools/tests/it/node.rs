@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use numax_crdt::{Key, NodeId};
 use numax_replica::{Draft, Engine, Replica, ReplicaConfig, engine_of};
-use numax_rest::store::Store;
+use numax_store_tools::store::Store;
 use tempfile::TempDir;
 
 pub fn key(name: &str) -> Key {

@@ -1,6 +1,6 @@
 //! The WIT package: embedded as it stands in the repository, every item documented, every copy alike.
 
-use numax_guest::wit::Wit;
+use numax_builder::wit::Wit;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};

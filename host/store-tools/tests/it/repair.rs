@@ -3,7 +3,7 @@
 use std::fs;
 
 use numax_replica::{Engine, OpenError, Replica};
-use numax_rest::{RestError, put::put, repair::repair};
+use numax_store_tools::{RestError, put::put, repair::repair};
 
 use crate::node::{Node, files, run, send};
 

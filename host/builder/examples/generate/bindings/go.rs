@@ -5,8 +5,8 @@
 //! package `internal/guest`, which knows what the guest has registered.
 
 use super::{Generated, export_world, go_patch, go_split, internal, sdk_worlds};
-use numax_guest::BuildError;
-use numax_guest::tools::GOFMT;
+use numax_builder::BuildError;
+use numax_builder::tools::GOFMT;
 use numax_policy::Handler;
 use std::io::Write as _;
 use std::process::{Command, Stdio};

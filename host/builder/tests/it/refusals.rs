@@ -1,7 +1,7 @@
 //! Projects that cannot be built say what is wrong and what to do.
 
 use crate::examples::there;
-use numax_guest::{BuildError, BuildOptions, build};
+use numax_builder::{BuildError, BuildOptions, build};
 use std::fs;
 use std::path::Path;
 

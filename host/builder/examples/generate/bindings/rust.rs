@@ -4,7 +4,7 @@
 //! that does not use the macro does not have the export. Types stand in the imports' module only; the others name them.
 
 use super::{Generated, export_world, internal, sdk_worlds};
-use numax_guest::BuildError;
+use numax_builder::BuildError;
 use numax_policy::Handler;
 use wit_bindgen_core::{Files, WorldGenerator as _, wit_parser::WorldItem};
 use wit_bindgen_rust::{Opts, WithOption};

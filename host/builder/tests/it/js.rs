@@ -1,7 +1,7 @@
 //! JavaScript guests, built with the real tools.
 
 use crate::surface;
-use numax_guest::{BuildError, BuildOptions, Progress, build};
+use numax_builder::{BuildError, BuildOptions, Progress, build};
 use numax_policy::Policy;
 use numax_runtime::{Artifact, ModuleOptions};
 use std::fs;

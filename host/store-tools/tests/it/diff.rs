@@ -1,8 +1,8 @@
 //! Differences: of nodes that have not talked, and of one that lost a row.
 
 use numax_replica::{Engine, at_rest::ROWS};
-use numax_rest::diff::{Options, Verdict, diff};
 use numax_store::{ALL_KEYS, FsGenerations, Generations, Table, WriteBatch};
+use numax_store_tools::diff::{Options, Verdict, diff};
 
 use crate::node::{Node, commit, key, run, send};
 

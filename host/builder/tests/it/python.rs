@@ -1,7 +1,7 @@
 //! Python guests, built with the real tools.
 
 use crate::surface;
-use numax_guest::{BuildError, BuildOptions, Progress, build};
+use numax_builder::{BuildError, BuildOptions, Progress, build};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};

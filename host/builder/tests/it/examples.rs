@@ -1,7 +1,7 @@
 //! The examples build, by the tools that are there.
 
 use crate::wit::repository;
-use numax_guest::{BuildOptions, BuildOutput, build};
+use numax_builder::{BuildOptions, BuildOutput, build};
 use numax_policy::Handler;
 pub use numax_testing::has_tool as there;
 use std::fs;

@@ -1,7 +1,7 @@
 //! Replacing the rows of a datastore, as a restore does.
 
 use numax_replica::Engine;
-use numax_rest::{RestError, put::put, repair::repair};
+use numax_store_tools::{RestError, put::put, repair::repair};
 
 use crate::node::Node;
 
