@@ -139,7 +139,7 @@ function position(key, { tag, val }) {
 
 const present = (key, id) => (lists.contains(key, id) ? id : refuse(`the list "${key}" has no element ${id}`));
 const elements = (key, within) =>
-  within.prefix ? refuse('elements of lists have no prefix') : select(names('lists', key), within, stands(key));
+  within.prefix ? refuse('a range of list elements cannot have a prefix') : select(names('lists', key), within, stands(key));
 
 const unchecked = fields('lists', elements);
 
@@ -280,7 +280,7 @@ const salted = (password, salt) => `$test$${salt}$${Buffer.from(fitting('a passw
 export const passwords = {
   hash: (password) => salted(password, crypto.randomUUID()),
   verify: (password, hash) =>
-    hash.startsWith('$test$') ? salted(password, hash.split('$')[2]) === hash : refuse('this is no hash of a node in memory'),
+    hash.startsWith('$test$') ? salted(password, hash.split('$')[2]) === hash : refuse('this hash was not created by a test node'),
 };
 
 export async function send(request, timeout) {

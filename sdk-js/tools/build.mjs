@@ -254,7 +254,7 @@ async function make(said) {
   writeFileSync(join(work, 'bundle.js'), bundled.code);
   await new Promise((written) => stdout.write(' ', written));
   const { memory, printed } = await run(made, work, 'bundle.js').catch((e) => {
-    const why = 'Code outside of functions runs while the module is built; what it throws ends the build.';
+    const why = 'Code outside of functions runs while the module is built; an exception there fails the build.';
     throw new Wrong(`${placed(e.message, bundled.map)}\n\n${why}`);
   });
   said.push(printed);

@@ -90,7 +90,7 @@ export async function run({ dir, env }, work, bundle) {
     }
     throw new Error('the engine does not find what the module exports');
   } catch (e) {
-    if (e.code === 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw new Error(`the module's top level has not ended after ${LIMIT} s`);
+    if (e.code === 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw new Error(`the module's top level did not finish within ${LIMIT} s`);
     throw new Error(readFileSync(output, 'utf8') || e.message);
   } finally {
     // Input, output and the two folders, by their numbers in the engine.

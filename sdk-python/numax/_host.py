@@ -174,7 +174,7 @@ class Lists(Fields):
 
     def select(self, key: str, within: Any) -> list[str]:
         if within.prefix:
-            refuse("elements of lists have no prefix")
+            refuse("a range of list elements cannot have a prefix")
         return select(self.names(key), within, lambda id: self.stands(key, id))
 
     def position(self, key: str, where: Any) -> str:
@@ -288,7 +288,7 @@ def salted(password: str, salt: str = "") -> str:
 
 
 def verify(password: str, hash: str) -> bool:
-    return salted(password, hash.split("$")[2]) == hash if hash.startswith("$test$") else refuse("this is no hash of a node in memory")
+    return salted(password, hash.split("$")[2]) == hash if hash.startswith("$test$") else refuse("this hash was not created by a test node")
 
 
 def send(url: str, method: str, headers: list[tuple[str, bytes]], body: bytes, _timeout: float) -> Any:

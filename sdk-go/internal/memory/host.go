@@ -172,7 +172,7 @@ func init() {
 
 	passwords.Memory.Hash = func(password string) string { return salted(password, rand.Text()) }
 	passwords.Memory.Verify = func(password, hash string) bool {
-		require(strings.HasPrefix(hash, "$test$"), "this is no hash of a node in memory")
+		require(strings.HasPrefix(hash, "$test$"), "this hash was not created by a test node")
 		return salted(password, strings.Split(hash, "$")[2]) == hash
 	}
 }

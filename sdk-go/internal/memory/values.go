@@ -112,7 +112,7 @@ func (f family) namesIn(key string, r bounds) []string {
 	if f != list {
 		return within(f.names(key), r, same)
 	}
-	require(r.Prefix == "", "elements of lists have no prefix")
+	require(r.Prefix == "", "a range of list elements cannot have a prefix")
 	return within(f.names(key), r, of(key, stands))
 }
 

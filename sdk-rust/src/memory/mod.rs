@@ -146,7 +146,7 @@ interfaces! {
         hash(password: &str) -> String = salted(password, &next_number().to_string());
         verify(password: &str, hash: &str) -> bool = match Vec::from_iter(hash.split('$'))[..] {
             ["", "test", salt, _] => Ok(salted(password, salt)? == hash),
-            _ => Err(Error::Invalid("this is no hash of a node in memory".into())),
+            _ => Err(Error::Invalid("this hash was not created by a test node".into())),
         };
     }
 }

@@ -127,7 +127,7 @@ impl Of<'_> {
 
     pub fn names_in(self, within: &Range) -> Result<Vec<String>> {
         let is_list = self.0 == "lists";
-        require(!is_list || within.prefix.is_empty(), "elements of lists have no prefix")?;
+        require(!is_list || within.prefix.is_empty(), "a range of list elements cannot have a prefix")?;
         select(self.names()?, within, |name| if is_list { self.stands(name) } else { Ok(name.to_owned()) })
     }
 
