@@ -1,7 +1,7 @@
 //! Where the units of a text stand: as in Yjs, for which Yrs speaks here, and the same everywhere whatever writers claim.
 
 use numax_crdt::codec::{put_bytes, put_varint};
-use numax_crdt::text::{Document, State};
+use numax_crdt::text::{Author, Document, State};
 use proptest::{prelude::*, sample::Index};
 use yrs::{Doc, GetString, OffsetKind, Options, ReadTxn, StateVector, Text, Transact, Update};
 use yrs::{block::ClientID, updates::decoder::Decode};
@@ -161,7 +161,7 @@ fn a_letter_that_is_named_as_both_neighbours_is_refused_and_harmless_where_it_is
     node.insert(0, "_!").unwrap();
     let lie = items((3, 0), [(Some((1000, 1)), Some((1000, 1)), "..")]);
     let error = node.apply_update(lie.clone()).unwrap_err().to_string();
-    assert!(error.contains("neighbours"), "{error}");
+    assert!(error.contains("never adjacent"), "{error}");
     node.load(lie);
     node.insert(3, "PAY").unwrap();
     node.remove(0, 1).unwrap();
@@ -191,8 +191,11 @@ proptest! {
             let editor = &editors[who];
             pull.into_iter().for_each(|from| editor.take(&editors[from].all()));
             let ((at, len), text) = (range(&editor.text(), at, remove), chunk(n, insert, true));
-            let mut twin = Document::new(who as u64 + 1);
+            let client = who as u64 + 1;
+            let (mut twin, mut author) = (Document::new(client), Author::new(client));
             twin.load(State::read_update(&editor.all()).unwrap());
+            author.advance(client, twin.clocks().get(&client).copied().unwrap_or(0));
+            twin.set_author(author);
             prop_assert_eq!(twin.text(), editor.text());
             twin.remove(at, len).and_then(|()| twin.insert(at, &text)).unwrap();
             let update = editor.splice(at, len, &text);
