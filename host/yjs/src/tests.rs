@@ -239,7 +239,7 @@ fn a_stored_document_that_is_full_of_garbage_is_served_small_and_takes_edits() {
     // The keys of overwritten maps are what fills it.
     let replace = || {
         let entries = (0..100).map(|number| (format!("{number:01000}"), true));
-        edit(&writer, |root, txn| drop(root.insert(txn, "map", MapPrelim::from_iter(entries))))
+        edit(&writer, |root, txn| _ = root.insert(txn, "map", MapPrelim::from_iter(entries)))
     };
     while node.document.size() <= MAX_DOCUMENT {
         node.store(&replace());
@@ -257,7 +257,7 @@ fn a_full_document_takes_a_replacement() {
     let (mut node, writer) = (Node::default(), editor(1));
     let set = |key: usize| {
         let image = MapPrelim::from([("image", "x".repeat(MAX_DOCUMENT / 12 - 1000))]);
-        edit(&writer, |root, txn| drop(root.insert(txn, key.to_string(), image)))
+        edit(&writer, |root, txn| _ = root.insert(txn, key.to_string(), image))
     };
     (0..12).chain([0]).for_each(|key| node.apply(&set(key)).unwrap());
     assert!(matches!(node.apply(&set(12)), Err(Error::LargeDocument(_))));

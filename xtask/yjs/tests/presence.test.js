@@ -83,7 +83,8 @@ function loseConnection(t, provider) {
   old._socket.removeAllListeners('data').pause();
   old.close = () => {};
   t.after(() => old.terminate());
-  old.onclose ? old.onclose({ code: 1006 }) : provider.socket.onClose({ event: { code: 1006 } });
+  if (old.onclose) old.onclose({ code: 1006 });
+  else provider.socket.onClose({ event: { code: 1006 } });
 }
 
 for (const [version, open] of Object.entries(CLIENTS)) describe(version, { concurrency: true }, () => {

@@ -154,7 +154,7 @@ fn a_variable_that_sets_nothing_is_said() {
     let folder = tempfile::tempdir().unwrap();
     let values = ["run", "--data", "d", "--print-gcounter", "k"];
     let variables = [("NX_PEERZ", "127.0.0.1:1"), ("NX_CLOUD_TOKEN", "x"), ("NX_LOG_FORMAT", "json")];
-    let ended = super::program::run_with(folder.path(), &values, &variables);
+    let ended = run_with(folder.path(), &values, &variables);
     ended.expect(
         0,
         &[
