@@ -361,3 +361,20 @@ fn random_histories_converge() {
     let failed = seeds.filter(|seed| std::panic::catch_unwind(|| history(*seed)).is_err());
     assert_eq!(failed.collect::<Vec<_>>(), [0; 0], "these seeds failed");
 }
+
+#[test]
+fn json_keeps_every_digit_of_a_number_in_an_embed() {
+    let (writer, mut node) = (editor(1), Node::default());
+    let text = writer.get_or_insert_text("body");
+    let numbers = Vec::from_iter((1..200).map(|n| f64::from(n) / 7.0 + 0.1));
+    for number in &numbers {
+        let embed = Any::from(vec![*number]);
+        let mut txn = writer.transact_mut();
+        let end = text.len(&txn);
+        text.insert_embed(&mut txn, end, embed);
+    }
+    node.apply(&state(&writer)).unwrap();
+    let json = node.json();
+    let read = json["body"].as_array().unwrap().iter().map(|op| op["insert"][0].as_f64().unwrap());
+    assert_eq!(Vec::from_iter(read), numbers);
+}
