@@ -90,7 +90,7 @@ pub fn log_tail(log: &Path) -> String {
     lines.iter().skip(lines.len().saturating_sub(30)).map(|line| format!("  | {line}\n")).collect()
 }
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(test)]
 mod tests {
     use super::*;
 

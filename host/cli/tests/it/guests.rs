@@ -338,7 +338,7 @@ fn no_folder_is_given_that_will_have_the_key_or_lets_a_module_change_its_policy(
     guests(folder.path());
     for (write, datastore, why) in [
         (false, "data", "would expose the datastore"),
-        (true, elsewhere.path().to_str().unwrap(), "reaches web.policy.toml"),
+        (true, elsewhere.path().to_str().unwrap(), "could replace web.policy.toml"),
     ] {
         let policy = format!("capabilities.fs = [{{ host = '.', guest = '/a', write = {write} }}]");
         fs::write(folder.path().join("web.policy.toml"), policy).unwrap();

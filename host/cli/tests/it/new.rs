@@ -140,7 +140,7 @@ fn what_is_there_stays_and_what_is_missing_is_added() {
     assert!(shop.join("node_modules/@numax/sdk/src/index.js").is_file(), "editors do not find the SDK");
     let ended = numax(&shop, "new .").expect(0, &[]);
     assert!(ended.out.contains("nothing was missing"), "{}", ended.out);
-    numax(folder.path(), "new shop --lang go").expect(2, &["shop holds a project in JavaScript"]);
+    numax(folder.path(), "new shop --lang go").expect(2, &["shop already holds a project in JavaScript"]);
 }
 
 #[test]

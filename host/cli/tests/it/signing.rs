@@ -214,7 +214,7 @@ fn links_among_a_modules_files_do_not_lead_to_the_key() {
     fs::remove_dir_all(public).unwrap();
     folder.link(IDENTITY, "site.public");
     assert!(ask(&mut node, "GET /key.pem").0.starts_with("HTTP/1.1 404"));
-    folder.numax("check site.wasm").expect(1, &["is a link"]);
+    folder.numax("check site.wasm").expect(1, &["is a symbolic link"]);
 }
 
 #[test]

@@ -304,7 +304,7 @@ fn wrong_files_say_where() {
         ("[[module]]\npath = \"a\"\nenv = { A = 1 }\n", "`module[0].env.A` must be a string", ":3:13"),
         (
             "module = [{ path = \"a\", guarantee_percent = 50 }, { path = \"b\", guarantee_percent = 41 }]",
-            "guaranteed 91 percent",
+            "guarantees to 91 percent",
             "at most 90",
         ),
         ("[network]\npeers = [\"nowhere\"]\n", "`network.peers`", "the port is missing"),
