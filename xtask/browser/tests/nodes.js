@@ -25,6 +25,8 @@ const processes = [];
 after(async () => {
   await Promise.all(processes.map((each) => each.kill()));
   rmSync(home, { recursive: true, maxRetries: 3 });
+  // A provider that is destroyed while it reconnects can keep retrying, which would keep this process alive.
+  setTimeout(() => process.exit(), 30_000).unref();
 });
 
 export async function numax(...args) {
