@@ -1,0 +1,1 @@
+//! Signed releases of modules, stored in the replicated data.

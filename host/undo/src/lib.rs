@@ -1,0 +1,1 @@
+//! Plans the writes that take back the changes of a period.
