@@ -1,0 +1,180 @@
+//! The Wasm OCI artifact layout: a manifest, a config and one layer with the component.
+//!
+//! `wkg` refuses an artifact with a second layer. The policy, the signature and the static files are therefore in the
+//! config, under `numax`. The manifest's digest covers them, and every tool that copies the artifact copies them too.
+
+use std::collections::BTreeMap;
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use bytes::Bytes;
+use oci_client::manifest::{self, OciDescriptor, OciImageManifest, OciManifest};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use wasmparser::{Parser, Payload};
+
+use crate::digest::Digest;
+use crate::error::printable;
+use crate::{Error, MAX_SIZE, Package};
+
+const CONFIG_TYPE: &str = "application/vnd.wasm.config.v0+json";
+const LAYER_TYPE: &str = "application/wasm";
+const TITLE: &str = "org.opencontainers.image.title";
+const VERSION: u64 = 1;
+
+/// The blobs of an artifact, as a registry stores them.
+pub(crate) struct Blobs {
+    pub manifest: Bytes,
+    /// Absent if the config is another tool's, with nothing for numax in it.
+    pub config: Option<Bytes>,
+    pub component: Bytes,
+}
+
+/// A blob that a manifest names.
+#[derive(Clone, Copy)]
+pub(crate) struct Blob {
+    pub digest: Digest,
+    pub size: u64,
+}
+
+/// The blobs of a manifest that numax reads.
+pub(crate) struct Contents {
+    pub config: Option<Blob>,
+    pub component: Blob,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Attached {
+    version: u64,
+    policy: Option<String>,
+    signature: Option<String>,
+    /// The contents are in base64.
+    files: BTreeMap<String, String>,
+}
+
+impl Blobs {
+    /// The same package under the same name always gives the same digest.
+    pub(crate) fn encode(name: &str, package: &Package) -> Result<Self, Error> {
+        package.check_paths()?;
+        let Package { component, policy, signature, files } = package.clone();
+        let files = files.into_iter().map(|(path, bytes)| (path, BASE64_STANDARD.encode(bytes))).collect();
+        let world = world(&component).map_err(|error| Error::Malformed("component", error.to_string()))?;
+        let config = json!({
+            "created": "1970-01-01T00:00:00Z",
+            "architecture": "wasm",
+            "os": if world.is_some() { "wasip2" } else { "wasip1" },
+            "layerDigests": [Digest::of(&component).to_string()],
+            "component": world,
+            "numax": Attached { version: VERSION, policy, signature, files },
+        });
+        let config = Bytes::from(config.to_string());
+        let manifest = json!({
+            "schemaVersion": 2,
+            "mediaType": manifest::OCI_IMAGE_MEDIA_TYPE,
+            "config": { "mediaType": CONFIG_TYPE, "digest": Digest::of(&config).to_string(), "size": config.len() },
+            "layers": [{
+                "mediaType": LAYER_TYPE,
+                "digest": Digest::of(&component).to_string(),
+                "size": component.len(),
+                "annotations": { TITLE: format!("{name}.wasm") },
+            }],
+        });
+        let manifest = Bytes::from(manifest.to_string());
+        // What cannot be pulled is not pushed.
+        Contents::of(&manifest)?;
+        Ok(Self { manifest, config: Some(config), component })
+    }
+
+    pub(crate) fn decode(&self) -> Result<Package, Error> {
+        #[derive(Deserialize)]
+        struct Config {
+            numax: Option<serde_json::Value>,
+        }
+        let malformed = |error: &dyn std::error::Error| Error::Malformed("config", printable(error));
+        if !self.component.starts_with(b"\0asm") {
+            return Err(Error::NotWasm("a file of another kind"));
+        }
+        let mut package = Package { component: self.component.clone(), ..Package::default() };
+        let config = self.config.as_deref().map(serde_json::from_slice::<Config>).transpose();
+        let Some(attached) = config.map_err(|error| malformed(&error))?.and_then(|config| config.numax)
+        else {
+            return Ok(package);
+        };
+        if attached["version"] != VERSION {
+            return Err(Error::Malformed("config", "a newer numax wrote it; upgrade this one".to_owned()));
+        }
+        let attached: Attached = serde_json::from_value(attached).map_err(|error| malformed(&error))?;
+        (package.policy, package.signature) = (attached.policy, attached.signature);
+        for (path, text) in attached.files {
+            package
+                .files
+                .insert(path, BASE64_STANDARD.decode(text).map_err(|error| malformed(&error))?.into());
+        }
+        package.check_paths().map(|()| package)
+    }
+}
+
+impl Contents {
+    /// Refuses a manifest that is too large or holds no component, before any blob is downloaded.
+    pub(crate) fn of(manifest: &[u8]) -> Result<Self, Error> {
+        let parsed =
+            serde_json::from_slice(manifest).map_err(|error| Error::Malformed("manifest", printable(error)));
+        let OciManifest::Image(OciImageManifest { config, layers, .. }) = parsed? else {
+            return Err(Error::NotWasm("an index of container images"));
+        };
+        let is_image = [manifest::IMAGE_CONFIG_MEDIA_TYPE, manifest::IMAGE_DOCKER_CONFIG_MEDIA_TYPE]
+            .contains(&config.media_type.as_str());
+        let component = match Vec::from_iter(layers.iter().filter(|layer| is_wasm(layer)))[..] {
+            [layer] => Blob::of(layer)?,
+            [] if is_image => return Err(Error::NotWasm("a container image")),
+            [] => return Err(Error::NotWasm("an artifact without a layer of type application/wasm")),
+            _ => return Err(Error::NotWasm("an application of several components")),
+        };
+        let config = (config.media_type == CONFIG_TYPE).then(|| Blob::of(&config)).transpose()?;
+        let size = component.size.saturating_add(config.map_or(0, |config| config.size));
+        if size > MAX_SIZE { Err(Error::TooLarge(size)) } else { Ok(Self { config, component }) }
+    }
+}
+
+impl Blob {
+    fn of(descriptor: &OciDescriptor) -> Result<Self, Error> {
+        let blob = Digest::parse(&descriptor.digest).zip(u64::try_from(descriptor.size).ok());
+        let invalid =
+            || Error::Malformed("manifest", "a blob lacks its SHA-256 digest or its size".to_owned());
+        blob.map(|(digest, size)| Self { digest, size }).ok_or_else(invalid)
+    }
+
+    pub(crate) fn matches(self, bytes: &[u8]) -> bool {
+        bytes.len() as u64 == self.size && Digest::of(bytes) == self.digest
+    }
+}
+
+/// `oras push` gives a file a generic type unless it is told one, so the file's name counts too.
+fn is_wasm(layer: &OciDescriptor) -> bool {
+    let title = layer.annotations.as_ref().and_then(|annotations| annotations.get(TITLE));
+    [LAYER_TYPE, manifest::WASM_LAYER_MEDIA_TYPE].contains(&layer.media_type.as_str())
+        || title.is_some_and(|title| title.ends_with(".wasm"))
+}
+
+/// The names that a component imports and exports. A core module has none.
+fn world(wasm: &[u8]) -> wasmparser::Result<Option<serde_json::Value>> {
+    let (mut imports, mut exports, mut depth) = (Vec::new(), Vec::new(), 0);
+    for payload in Parser::new(0).parse_all(wasm) {
+        match payload? {
+            Payload::Version { .. } => depth += 1,
+            Payload::End(_) => depth -= 1,
+            Payload::ComponentImportSection(section) if depth == 1 => {
+                for import in section {
+                    imports.push(import?.name.name);
+                }
+            }
+            Payload::ComponentExportSection(section) if depth == 1 => {
+                for export in section {
+                    exports.push(export?.name.name);
+                }
+            }
+            _ => {}
+        }
+    }
+    Ok(Parser::is_component(wasm).then(|| json!({ "imports": imports, "exports": exports })))
+}
