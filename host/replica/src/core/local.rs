@@ -199,6 +199,8 @@ impl Core {
                         put = Some(total);
                         (takes, hlc.after(writes.first().map(|write| write.hlc)))
                     }
+                    Takes::Exactly(dots, _) if all(&rows, kind, &name)?.0 != dots => return Ok(None),
+                    Takes::Exactly(dots, at) => (dots, at),
                     Takes::All | Takes::Seen(_) => {
                         let (takes, last) = all(&rows, kind, &name)?;
                         (takes, hlc.after(last))

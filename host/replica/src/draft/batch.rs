@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use numax_crdt::{Dot, Key, Kind, Origin, Write, family::text::Fold, limits::MAX_VALUE};
+use numax_crdt::{Dot, Hlc, Key, Kind, Origin, Write, family::text::Fold, limits::MAX_VALUE};
 
 use super::{Draft, WriterId};
 use crate::{
@@ -65,6 +65,8 @@ pub(crate) enum Takes {
     Default,
     /// These, and the write of this process. Unless that write is among these, its [`amount`] is added to the new one.
     Adding(Vec<Dot>),
+    /// These, if the row holds exactly them at the commit; otherwise the row stays unchanged. The new write gets this time.
+    Exactly(Vec<Dot>, Hlc),
 }
 
 /// What a write of a row that counts has added. A value of another length counts as 0.

@@ -15,6 +15,7 @@ mod kv;
 mod list;
 mod named;
 mod page;
+mod restore;
 mod rich;
 mod rows;
 mod text;

@@ -66,7 +66,7 @@ impl Cost {
     /// What is done to a row.
     pub(super) fn row(key: &[u8], name: &[u8], write: &RowWrite) -> Self {
         let dots = match &write.takes {
-            Takes::Seen(dots) => dots.len(),
+            Takes::Seen(dots) | Takes::Exactly(dots, _) => dots.len(),
             // There is one nearly always; the committer counts again.
             Takes::All => 1,
             Takes::Default => 0,

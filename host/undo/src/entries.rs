@@ -1,0 +1,87 @@
+//! Registers, maps, sets, lists and expiring values: entries that get their earlier rows back.
+
+use bytes::Bytes;
+use numax_crdt::{Key, Kind, Position, family::lists};
+use numax_expiry::Row as ExpiringRow;
+use numax_introspect::{UndoEntry, UndoOutcome};
+use numax_store_tools::extended::readable;
+
+use crate::{
+    UndoError,
+    diff::{RowPair, for_each_row},
+    later::LaterWrites,
+    period::Period,
+    report::{self, shown},
+    row::{Row, outcome},
+    windows,
+    writer::{RowWrite, Writer},
+};
+
+pub(crate) fn undo(
+    past: (Period<'_>, &LaterWrites),
+    writer: &mut Writer<'_>,
+    kind: Kind,
+    key: &Key,
+) -> Result<(), UndoError> {
+    if kind == Kind::Register {
+        return undo_entry(past, writer, kind, key, Bytes::new());
+    }
+    let mut last_element = None;
+    for_each_row(past.0, kind, key, |RowPair { name, before, after }| {
+        writer.progress()?;
+        if kind == Kind::EXPIRING
+            && let Some(write) = before.as_ref().or(after.as_ref())
+            && let Some(ExpiringRow::Count(window, _)) = ExpiringRow::decode(&name, write)
+        {
+            return windows::undo(past, writer, key, name, window);
+        }
+        if before == after {
+            return Ok(());
+        }
+        // The two rows of a list element are neighbours.
+        let name = if kind == Kind::List { lists::element_of(&name) } else { name };
+        if last_element.replace(name.clone()).as_ref() == Some(&name) {
+            return Ok(());
+        }
+        undo_entry(past, writer, kind, key, name)
+    })
+}
+
+fn undo_entry(
+    past: (Period<'_>, &LaterWrites),
+    writer: &mut Writer<'_>,
+    kind: Kind,
+    key: &Key,
+    name: Bytes,
+) -> Result<(), UndoError> {
+    let id = (kind == Kind::List).then(|| Position::parse(name.clone())).flatten();
+    let names = [name.clone()].into_iter().chain(id.as_ref().map(lists::place_row));
+    let rows: Vec<Row> =
+        names.map(|name| Row::read(past, writer, kind, key, name)).collect::<Result<_, _>>()?;
+    let Some(outcome) = outcome(&rows) else { return Ok(()) };
+    let entry = UndoEntry {
+        entry: match kind {
+            Kind::Map | Kind::Set => Some(shown(&name)),
+            _ => id.map(|id| id.to_string()),
+        },
+        outcome,
+        ..report::entry(kind, key, describe(&rows, Row::value), describe(&rows, Row::earlier))
+    };
+    if outcome != UndoOutcome::Restored {
+        return writer.report(entry);
+    }
+    let differing = rows.into_iter().filter(|row| row.value() != row.earlier());
+    let writes = differing.map(|row| RowWrite { put: row.put(), name: row.name, seen: row.current });
+    writer.restore(entry, kind, key, writes.collect())
+}
+
+/// The entry's value. That of a moved list element includes its place.
+fn describe(rows: &[Row], value_of: fn(&Row) -> Option<Bytes>) -> Option<String> {
+    let row = rows.first()?;
+    let value = shown(&readable(row.kind, &row.name, &value_of(row)?));
+    Some(match rows.get(1).and_then(value_of).and_then(Position::parse) {
+        Some(place) => format!("{value} (moved to {place})"),
+        None if row.kind == Kind::Set => "present".to_owned(),
+        None => value,
+    })
+}

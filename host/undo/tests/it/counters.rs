@@ -1,0 +1,98 @@
+//! Counters are taken back once.
+
+use numax_introspect::UndoOutcome::{AlreadyRestored, ChangedAgain, NotRestored, Restored};
+use numax_undo::Options;
+
+use crate::node::{HOUR, Node, Period, Recorder, key, nodes, options, outcomes, sync};
+
+fn add(node: &Node, by: i64) {
+    node.turn(|draft| match by > 0 {
+        true => draft.pn_counter_increment(&key("a"), by.unsigned_abs()),
+        false => draft.pn_counter_decrement(&key("a"), by.unsigned_abs()),
+    });
+}
+
+fn value(node: &Node) -> i64 {
+    node.turn(|draft| draft.pn_counter_value(&key("a")))
+}
+
+#[test]
+fn a_period_is_taken_back_once_on_whichever_node_and_later_changes_stay() {
+    let [one, two] = nodes();
+    add(&one, 100);
+    let period = one.during(|| {
+        add(&one, -30);
+        add(&two, 7);
+        sync(&[&one, &two]);
+    });
+    add(&one, 1000);
+    assert_eq!(outcomes(&one.undo(&period)), [("a", Restored)]);
+    sync(&[&one, &two]);
+    for node in [&one, &two] {
+        assert_eq!((outcomes(&node.undo(&period)), value(node)), (vec![("a", AlreadyRestored)], 1100));
+    }
+}
+
+#[test]
+fn overlapping_periods_take_each_change_back_once() {
+    let [node] = nodes();
+    let start = node.view();
+    add(&node, 1);
+    let inner = node.during(|| add(&node, 10));
+    add(&node, 100);
+    let outer = Period(start, node.view());
+    node.undo(&inner);
+    assert_eq!(value(&node), 101);
+    node.undo(&outer);
+    assert_eq!(value(&node), 0);
+    // This period holds the changes and both undos.
+    assert_eq!((node.undo(&Period(outer.0, node.view())), value(&node)), (vec![], 0));
+}
+
+#[test]
+fn what_two_nodes_took_back_at_once_is_corrected_by_the_next_undo() {
+    let [one, two] = nodes();
+    let period = one.during(|| add(&one, 5));
+    sync(&[&one, &two]);
+    one.undo(&period);
+    two.undo(&period);
+    sync(&[&one, &two]);
+    assert_eq!((outcomes(&two.undo(&period)), value(&two)), (vec![("a", Restored)], 0));
+    assert_eq!((outcomes(&two.undo(&period)), value(&two)), (vec![("a", AlreadyRestored)], 0));
+}
+
+#[test]
+fn grow_only_and_blocked_counters_are_listed_with_the_reason() {
+    let [node] = nodes();
+    let period = node.during(|| {
+        node.turn(|draft| draft.counter_increment(&key("a"), 4));
+        add(&node, 5);
+    });
+    let (mut host, counters_blocked) = (Recorder::default(), Some("node two is away".to_owned()));
+    node.undo_with(&period, Options { counters_blocked, ..options("a") }, &mut host).unwrap();
+    assert_eq!(outcomes(&host.entries), [("a", NotRestored); 2]);
+    let reasons = Vec::from_iter(host.entries.iter().filter_map(|entry| entry.reason.as_deref()));
+    assert_eq!(reasons, ["a counter can only grow; the period added 4", "node two is away"]);
+    assert_eq!(node.view().vector(), period.1.vector());
+}
+
+#[test]
+fn an_expiring_counter_gets_its_earlier_total_and_counts_on() {
+    let [one, two] = nodes();
+    let count = |node: &Node, name, by| {
+        node.turn(|draft| numax_expiry::increment(draft, &key(name), by, HOUR, node.replica.now_ms()))
+    };
+    count(&one, "a", 2);
+    count(&two, "a", 3);
+    sync(&[&one, &two]);
+    let period = one.during(|| {
+        count(&two, "a", 50);
+        count(&two, "a-busy", 50);
+        sync(&[&one, &two]);
+    });
+    count(&one, "a-busy", 1);
+    assert_eq!(outcomes(&one.undo(&period)), [("a", Restored), ("a-busy", ChangedAgain)]);
+    sync(&[&one, &two]);
+    assert_eq!(outcomes(&two.undo(&period))[0], ("a", AlreadyRestored));
+    assert_eq!((count(&two, "a", 1), count(&one, "a", 1), count(&one, "a-busy", 0)), (6, 6, 51));
+}
