@@ -93,7 +93,7 @@ pub fn encode(message: &Message) -> Bytes {
             batches.encode_into(&mut out);
             out.push(u8::from(*flag));
         }
-        Message::Claims(body) => out.extend_from_slice(body),
+        Message::Claims(body) | Message::Traces(body) => out.extend_from_slice(body),
         Message::Skipped { .. } => {}
     }
     out.into()
@@ -166,6 +166,7 @@ pub fn decode(frame: Bytes) -> Result<Message, DecodeError> {
             Message::Receipt { stored: VersionVector::read(&mut body)?, available: flag(&mut body)? }
         }
         message::CLAIMS => Message::Claims(body.take(body.remaining(), WHAT)?),
+        message::TRACES => Message::Traces(body.take(body.remaining(), WHAT)?),
         message::OPTIONAL.. => {
             return Class::from_u8(class).map(|_| Message::Skipped { kind }).ok_or(wrong_class);
         }

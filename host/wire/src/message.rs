@@ -233,6 +233,9 @@ pub enum Message {
     /// A message of the claims protocol, in bytes that the crate `numax-claims` defines. Optional: a node that skips it neither
     /// votes nor forwards votes.
     Claims(Bytes),
+    /// The trace contexts of sampled batches, in bytes that the crate `numax-node` defines. Optional: a node that skips it
+    /// records no spans for those batches.
+    Traces(Bytes),
     /// Why the sender ends the link.
     Error(WireError),
     /// An optional message that this build does not know. To be ignored.
@@ -269,13 +272,14 @@ pub(crate) const INSPECTED: u16 = 0x8021;
 pub(crate) const WANT_RECEIPT: u16 = 0x8030;
 pub(crate) const RECEIPT: u16 = 0x8031;
 pub(crate) const CLAIMS: u16 = 0x8040;
+pub(crate) const TRACES: u16 = 0x8050;
 
 impl Message {
     /// The stream that the message takes.
     #[must_use]
     pub fn class(&self) -> Class {
         match self {
-            Self::Push(_) => Class::Ops,
+            Self::Push(_) | Self::Traces(_) => Class::Ops,
             Self::Piece { .. } | Self::Inspect { .. } | Self::Inspected { .. } => Class::Bulk,
             Self::Fleeting(_) => Class::Fleeting,
             _ => Class::Control,
@@ -311,6 +315,7 @@ impl Message {
             Self::WantReceipt { .. } => WANT_RECEIPT,
             Self::Receipt { .. } => RECEIPT,
             Self::Claims(_) => CLAIMS,
+            Self::Traces(_) => TRACES,
             Self::Skipped { kind } => *kind,
         }
     }

@@ -2,6 +2,7 @@
 
 mod backlog;
 mod recent;
+mod trace_id;
 
 use std::io::Write;
 use std::sync::OnceLock;
@@ -17,6 +18,7 @@ use tracing_subscriber::{Layer, Registry, reload};
 use crate::exit::coloured;
 use backlog::Stderr;
 pub(crate) use recent::RecentLayer;
+use trace_id::WithTraceId;
 
 /// By which the level of the process's one log changes.
 static FILTER: OnceLock<reload::Handle<Targets, Registry>> = OnceLock::new();
@@ -25,7 +27,7 @@ static FILTER: OnceLock<reload::Handle<Targets, Registry>> = OnceLock::new();
 pub(crate) fn start(level: LogLevel, format: LogFormat) {
     let (filter, handle) = reload::Layer::new(filter(level));
     FILTER.get_or_init(|| handle);
-    let layer = tracing_subscriber::fmt::layer().with_writer(Stderr::IMPORTANT);
+    let layer = tracing_subscriber::fmt::layer().with_writer(WithTraceId(Stderr::IMPORTANT, format));
     let output = RecentLayer.and_then(match format {
         LogFormat::Text => layer.with_ansi(coloured()).with_target(false).boxed(),
         LogFormat::Json => layer.json().flatten_event(true).boxed(),
@@ -40,8 +42,17 @@ pub(crate) fn start(level: LogLevel, format: LogFormat) {
     let _ = registry.try_init();
 }
 
-/// Lets the log's reader catch up, before the process ends.
+/// Starts exporting traces, if the `OTEL_*` variables ask for it.
+pub(crate) fn start_traces(config: &NodeConfig) {
+    // A platform may set these variables for all of its programs, so a bad value does not stop the node.
+    if let Err(error) = numax_traces::start(config.node_name.value.as_deref()) {
+        tracing::warn!("tracing is off: {error}");
+    }
+}
+
+/// Exports the last spans and lets the log's reader catch up, before the process ends.
 pub(crate) fn end() {
+    numax_traces::stop();
     // It cannot fail.
     let _ = { Stderr::IMPORTANT }.flush();
 }
@@ -63,6 +74,8 @@ pub(crate) fn filter(level: LogLevel) -> Targets {
         .with_target("wasmtime_wasi", Level::ERROR)
         // It dumps every packet that a firewall rejects. The node reports the unreachable peer itself.
         .with_target("quinn_udp", Level::ERROR)
+        // These crates log every failed export. The crate `numax-traces` reports an outage once.
+        .with_target("opentelemetry", LevelFilter::OFF)
         .with_target("numax", ours)
         .with_target("guest", ours)
         // `http.access_log` alone decides whether these events exist.

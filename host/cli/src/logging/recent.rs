@@ -20,6 +20,9 @@ impl<S: Subscriber> Layer<S> for RecentLayer {
         };
         let mut fields = Fields::default();
         event.record(&mut fields);
+        if let Some(trace) = numax_traces::current_trace() {
+            fields.others += &format!(" trace_id={trace}");
+        }
         numax_node::logs::record(level, fields.module, fields.message + &fields.others);
     }
 }

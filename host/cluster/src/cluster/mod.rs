@@ -325,7 +325,8 @@ impl Cluster {
             Message::Error(error) => self.peer_error(link, error, fx),
             Message::Skipped { .. } => {}
             // The node handles these outside the protocol.
-            Message::Inspect { .. } | Message::Inspected { .. } | Message::Claims(_) => {}
+            Message::Inspect { .. } | Message::Inspected { .. } | Message::Claims(_) | Message::Traces(_) => {
+            }
             // These have streams of their own, so they may overtake the hello. Anti-entropy brings batches again.
             Message::Push(_) | Message::Piece { .. } if !state.ready() => {}
             Message::Fleeting(message) => self.fleeting(link, message, fx),

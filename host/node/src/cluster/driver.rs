@@ -21,6 +21,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::copies::CopyWaits;
 use super::members::{Members, printable};
 use super::meters::Recorder;
+use super::traces::{Announcement, Traces};
 use super::{handover, net};
 use crate::claims::Network;
 use crate::inspector::{Inspector, Outgoing};
@@ -78,6 +79,7 @@ pub(super) struct Driver {
     measured: Instant,
     inspector: Arc<Inspector>,
     claims: Network,
+    traces: Option<Traces>,
     /// The peer whose rows were just reported to differ.
     differing: Option<NodeId>,
 }
@@ -104,6 +106,7 @@ impl Driver {
         let now = Instant::now();
         Self {
             cluster,
+            traces: Traces::new(replica.reader().node(), &bus),
             replica,
             members: Members::new(bus.clone(), net.clone(), inspector.known_nodes().clone()),
             net,
@@ -178,6 +181,7 @@ impl Driver {
                         self.carry_out(Effect::Send { link, message: Message::Claims(body) });
                     }
                 }
+                Some(writes) = Traces::next_local(&mut self.traces) => self.announce(writes),
                 Ok(()) = awaited.changed() => {
                     let batch = *awaited.borrow_and_update();
                     batch.into_iter().for_each(|batch| self.step(Event::WantAck(batch)));
@@ -232,6 +236,9 @@ impl Driver {
         while let Ok(Published { module, topic, payload, .. }) = self.published.try_recv() {
             self.step(Event::Publish { module, topic, payload });
         }
+        while let Some(Some(writes)) = Traces::next_local(&mut self.traces).now_or_never() {
+            self.announce(writes);
+        }
         self.step(Event::Stop(why));
         self.net.shutdown().await;
     }
@@ -244,6 +251,17 @@ impl Driver {
         }
         if let Some(event) = net::event(event, &self.members) {
             self.step(event);
+        }
+    }
+
+    /// Sends the trace contexts of sampled writes to the peers that lack them.
+    fn announce(&mut self, writes: Announcement) {
+        let Some(traces) = &self.traces else { return };
+        let (peers, body) = writes.address(traces.own, self.members.linked_peers());
+        for peer in peers {
+            if let Some(link) = self.members.link_with(peer) {
+                self.carry_out(Effect::Send { link, message: Message::Traces(body.clone()) });
+            }
         }
     }
 
@@ -328,6 +346,11 @@ impl Driver {
         let mut batches: Vec<(Dot, Bytes)> = Vec::new();
         let mut next = first;
         loop {
+            if let (Some(traces), Some(Applied { dot: Some(batch), remote: true, .. })) =
+                (&mut self.traces, next.as_deref())
+            {
+                traces.note_applied(*batch);
+            }
             batches.extend(next.take().and_then(|batch| Some((batch.dot?, batch.bytes.clone()))));
             if batches.len() >= APPLIED_AT_ONCE {
                 self.step(Event::Applied(std::mem::take(&mut batches)));
@@ -363,6 +386,11 @@ impl Driver {
                     let _ = self.claims.sender.try_send((peer, body.clone()));
                 }
             }
+            Event::Frame { message: Message::Traces(body), .. } => {
+                if let Some(writes) = self.traces.as_mut().map(|traces| traces.note_announced(body)) {
+                    self.announce(writes);
+                }
+            }
             Event::LinkDown { link } | Event::LinkRefused { link } => {
                 if let Some(peer) = self.members.peer(*link) {
                     self.meters.peer(peer).disconnects += 1;
@@ -383,6 +411,9 @@ impl Driver {
     fn carry_out(&mut self, effect: Effect) {
         match effect {
             Effect::Ask { request, ask } => {
+                if let (Some(traces), Ask::Ingest(batches)) = (&mut self.traces, &ask) {
+                    traces.note_received(batches);
+                }
                 let replica = self.replica.clone();
                 let differing = self.differing.take_if(|_| matches!(ask, Ask::Unite));
                 let explained = differing.map(|peer| Box::pin(self.inspector.clone().explain(peer)));

@@ -11,6 +11,7 @@ mod handover;
 mod members;
 pub(crate) mod meters;
 mod net;
+mod traces;
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};

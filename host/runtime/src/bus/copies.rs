@@ -4,6 +4,7 @@ use crate::error::TooFewCopies;
 use numax_crdt::VersionVector;
 use numax_policy::Policy;
 use numax_replica::Seldom;
+use numax_traces::Span;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
@@ -143,11 +144,15 @@ impl Copies {
         // Otherwise every response would take the whole timeout while a node is down.
         let skips_absent = !self.refuses() && self.is_degraded.load(Relaxed);
         let awaited = if skips_absent { wanted.min(self.available()) } else { wanted };
+        let mut span = Span::child("copies");
         let stored = self.wait(batches, awaited).await;
+        span.set("numax.copies.wanted", wanted);
+        span.set("numax.copies.stored", stored);
         if stored >= wanted {
             self.confirmed.fetch_add(1, Relaxed);
             return Ok(wanted);
         }
+        span.fail("unconfirmed");
         self.unconfirmed.fetch_add(1, Relaxed);
         self.is_degraded.store(true, Relaxed);
         self.warn(wanted);

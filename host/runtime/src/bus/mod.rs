@@ -9,6 +9,7 @@ mod flow;
 mod inbox;
 mod peer;
 mod topics;
+mod traced;
 
 pub use copies::{Copies, CopiesConfig, CopyWait};
 pub(crate) use election::Candidacy;
@@ -17,6 +18,7 @@ pub(crate) use flow::{CROWDED_BYTES_PER_SECOND, Pace};
 pub(crate) use inbox::{HOST_TOPICS, INBOX_BYTES, Inbox};
 pub use peer::{PeerState, PeerView};
 pub(crate) use topics::MAX_TOPIC;
+pub use traced::TracedWrites;
 
 use bytes::Bytes;
 use numax_crdt::NodeId;
@@ -76,6 +78,7 @@ struct Shared {
     backed_up: Mutex<BTreeSet<u64>>,
     flow: Arc<Flow>,
     copies: Copies,
+    traced: TracedWrites,
 }
 
 impl Bus {
@@ -131,6 +134,11 @@ impl Bus {
     /// Waits for writes to reach other nodes.
     pub fn copies(&self) -> &Copies {
         &self.0.copies
+    }
+
+    /// The writes of sampled requests, whose traces continue on other nodes.
+    pub fn traced_writes(&self) -> &TracedWrites {
+        &self.0.traced
     }
 
     pub(crate) fn is_lagging(&self) -> bool {

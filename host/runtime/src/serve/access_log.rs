@@ -1,6 +1,7 @@
 //! The access log: one event for each request.
 
 use http::{Method, Request, StatusCode, Uri};
+use numax_traces::Scope;
 use std::net::IpAddr;
 use std::time::Instant;
 
@@ -15,21 +16,33 @@ pub(super) struct AccessEntry<'a> {
     module: Option<&'a str>,
     start: Instant,
     status: u16,
+    trace: Scope,
 }
 
 impl<'a> AccessEntry<'a> {
-    pub(super) fn begin<B>(request: &Request<B>, client: IpAddr, module: Option<&'a str>) -> Box<Self> {
+    pub(super) fn begin<B>(
+        request: &Request<B>,
+        client: IpAddr,
+        module: Option<&'a str>,
+        trace: Scope,
+    ) -> Box<Self> {
         let (method, target) = (request.method().clone(), request.uri().clone());
-        Box::new(AccessEntry { client, method, target, module, start: Instant::now(), status: CANCELLED })
+        Box::new(AccessEntry {
+            client,
+            method,
+            target,
+            module,
+            start: Instant::now(),
+            status: CANCELLED,
+            trace,
+        })
     }
 
     pub(super) fn finish(mut self, status: StatusCode) {
         self.status = status.as_u16();
     }
-}
 
-impl Drop for AccessEntry<'_> {
-    fn drop(&mut self) {
+    fn log(&self) {
         tracing::info!(
             target: "access",
             client = %self.client,
@@ -41,5 +54,11 @@ impl Drop for AccessEntry<'_> {
             module = self.module,
             "request"
         );
+    }
+}
+
+impl Drop for AccessEntry<'_> {
+    fn drop(&mut self) {
+        std::mem::take(&mut self.trace).run(|| self.log());
     }
 }

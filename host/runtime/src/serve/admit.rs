@@ -5,6 +5,7 @@ use crate::grant::{ModuleGrant, Quota};
 use crate::runtime::Runtime;
 use numax_http::{Activity, Connections, Exchange, STALL_TIME};
 use numax_limits::{EvictRequest, RequestPermit, RequestPool};
+use numax_traces::Span;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -43,16 +44,19 @@ impl Admission {
 
     /// Gives a request one of its module's permits, which it holds until its response is sent.
     pub(super) async fn admit(&self, grant: &Arc<ModuleGrant>, exchange: &Exchange) -> Result<(), RunError> {
+        let mut queue = Span::default();
         for attempt in 0..ATTEMPTS {
             if let Some(permit) = self.permits.try_acquire(grant.account()) {
                 exchange.admit(grant.identity(), permit);
                 return Ok(());
             }
             if attempt == 0 {
+                queue = Span::queue("connection");
                 self.connections.evict(grant.identity(), |_| true);
             }
             sleep(RETRY_INTERVAL).await;
         }
+        queue.fail("failed");
         // A client that keeps retrying is never idle, and would hold a connection beyond the module's share.
         exchange.disable_keep_alive();
         grant.exceeded(Quota::Connections);

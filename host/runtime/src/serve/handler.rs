@@ -18,6 +18,8 @@ use http_body::Body;
 use http_body_util::BodyExt;
 use numax_http::headers::has_valid_host;
 use numax_http::{Activity, BodyError, Client, Exchange, Handler, RequestBody, files};
+use numax_traces::Span;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use wasmtime_wasi_http::{Error, WasiBody};
@@ -47,17 +49,20 @@ impl Handler for ModuleHandler {
             && request.headers().get(ACCEPT).is_some_and(|kind| kind == EVENTS);
         let routed = self.routes.route(&mut request, client, self.worker);
         let module = routed.as_ref().ok().map(|pool| pool.module.name());
-        let entry = self.config.access_log.then(|| AccessEntry::begin(&request, client.address.ip(), module));
+        let span = Span::server(&request, module);
+        let begin_entry = || AccessEntry::begin(&request, client.address.ip(), module, span.scope());
+        let entry = self.config.access_log.then(begin_entry);
         let response = match &routed {
             Ok(pool) => {
                 let began = Instant::now();
-                let response = self.respond(pool, request, client, exchange).await;
+                let response = span.wrap(pin!(self.respond(pool, request, client, exchange))).await;
                 // Every response of a module passes here, including static files and refusals.
                 pool.module.grant().answered(response.status().as_u16(), began.elapsed());
                 response
             }
             Err((status, reason)) => plain(*status, reason),
         };
+        span.end_with_status(response.status());
         let response = if is_event_source { for_event_source(response) } else { response };
         if let Some(entry) = entry {
             entry.finish(response.status());

@@ -10,6 +10,7 @@
 use super::instances::InstancePool;
 use crate::error::RunError;
 use numax_replica::Seldom;
+use numax_traces::{Scope, Span};
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -106,15 +107,21 @@ pub(super) async fn schedule<F: Future<Output = Result<(), RunError>> + Send>(
     call: impl FnOnce(Arc<InstancePool>) -> F + Send + 'static,
 ) -> Result<(), RunError> {
     let of_call = pool.clone();
-    let mut call = Box::pin(async move {
+    // The call can move to another task, which must continue the request's trace.
+    let mut call = Scope::current().wrap(Box::pin(async move {
+        let mut queue = Span::queue("cpu");
         let mut permit = of_call.module.grant().processors().first().await;
+        if permit.is_none() {
+            queue.discard();
+        }
+        drop(queue);
         let mut call = pin!(call(of_call.clone()));
         poll_fn(|cx| {
             let _first = permit.take();
             call.as_mut().poll(cx)
         })
         .await
-    });
+    }));
     let Some(threads) = threads else { return call.await };
     let (module, processors) = (pool.module.grant().identity(), pool.module.grant().processors());
     let ends = |ended| {
@@ -147,8 +154,8 @@ pub(super) async fn schedule<F: Future<Output = Result<(), RunError>> + Send>(
 }
 
 /// None if the call `moves` to other threads before it has ended.
-async fn poll_until<F: Future>(call: &mut Pin<Box<F>>, moves: impl Fn() -> bool) -> Option<F::Output> {
-    poll_fn(move |cx| if moves() { Poll::Ready(None) } else { call.as_mut().poll(cx).map(Some) }).await
+async fn poll_until<F: Future + Unpin>(call: &mut F, moves: impl Fn() -> bool) -> Option<F::Output> {
+    poll_fn(move |cx| if moves() { Poll::Ready(None) } else { Pin::new(&mut *call).poll(cx).map(Some) }).await
 }
 
 #[cfg(test)]

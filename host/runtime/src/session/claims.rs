@@ -3,6 +3,7 @@
 use super::{Lost, Session, SessionError};
 use numax_claims::rows;
 use numax_crdt::Kind;
+use numax_traces::Span;
 
 /// About what an attempt and its mark store, besides the key and the owner.
 const ROW_BYTES: usize = 192;
@@ -28,7 +29,10 @@ impl Session {
         self.charge_node_write(2 * name.len() + owner.len() + ROW_BYTES).await?;
         let reader = self.open().await?.reader.clone();
         let mark = reader.mark();
-        let won = self.backend.claim(key, owner, ttl_ms).await.map_err(SessionError::Unavailable)?;
+        let span = Span::child("claim");
+        let won = self.backend.claim(key, owner, ttl_ms).await;
+        span.end(&won);
+        let won = won.map_err(SessionError::Unavailable)?;
         self.gate.reach(reader.seen(mark));
         if let Some(batch) = won {
             self.gate.wrote(batch);

@@ -6,9 +6,10 @@ use crate::bus::Pace;
 use crate::error::RunError;
 use crate::grant::Quota;
 use bytes::Bytes;
-use numax_crdt::{Key, Kind, Op};
+use numax_crdt::{Dot, Key, Kind, Op};
 use numax_limits::Size;
 use numax_replica::{CommitTicket, Draft, LocalBatch, Reader};
+use numax_traces::Span;
 use std::sync::Once;
 use std::time::Instant;
 
@@ -49,6 +50,7 @@ impl Session {
     pub(crate) async fn commit_holding(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
         let (turn, sweep) = self.blobs.start_sweep();
         self.commit_batch((held, turn)).await?;
+        self.gate.settle();
         if !self.outbox.is_empty() {
             // Boxed, since every commit point holds this future and few turns publish.
             Box::pin(self.send_outbox()).await;
@@ -105,6 +107,18 @@ impl Session {
     }
 
     async fn append(&mut self, charged: usize, held: impl Send + 'static) -> Result<(), RunError> {
+        let mut span = Span::child("commit");
+        let appended = self.append_in(&mut span, charged, held).await;
+        span.end(&appended);
+        appended
+    }
+
+    async fn append_in(
+        &mut self,
+        span: &mut Span,
+        charged: usize,
+        held: impl Send + 'static,
+    ) -> Result<(), RunError> {
         let Some(open) = &mut self.open else { return Ok(()) };
         let (stored, weight) = (open.draft.stored(), open.draft.weight());
         let added_at = open.draft.stored_at_last_addition();
@@ -115,6 +129,7 @@ impl Session {
             }
             false => open.draft.take(),
         };
+        span.set("numax.writes", batch.len());
         self.grant.owe(batch.bytes().saturating_sub(charged));
         let sent = if batch.is_local() { 0 } else { batch.bytes() };
         let measures =
@@ -130,11 +145,21 @@ impl Session {
                 self.gate.reach(ticket.position);
                 if let Some(batch) = ticket.dot {
                     self.gate.wrote(batch);
+                    self.trace_write(span, batch);
                 }
                 self.grant.committed();
                 Ok(())
             }
             Err(e) => Err(self.stopped(&e.to_string())),
+        }
+    }
+
+    /// Names a batch in the span of its commit, and has the cluster announce that span to the other nodes.
+    fn trace_write(&self, span: &mut Span, batch: Dot) {
+        if let Some(commit) = span.sampled() {
+            span.set_text("numax.batch", || batch.to_string());
+            span.set_text("numax.node", || batch.origin.node.short());
+            self.backend.bus().traced_writes().add((batch, commit));
         }
     }
 
@@ -229,9 +254,13 @@ impl Session {
         let bytes = key.as_bytes().len() + field.len() + value.len();
         let weight = bytes + expected.as_ref().map_or(0, Bytes::len);
         let measures = Measures { bytes, sent: bytes, writes: 1, weight, added_at: Some(0) };
+        let mut span = Span::child("commit");
         let room = match self.room_to_commit(measures).await {
             Ok(room) => room,
-            Err(refused) => return Ok(Err(refused)),
+            Err(refused) => {
+                span.fail("failed");
+                return Ok(Err(refused));
+            }
         };
         self.settle();
         self.grant.owe(Op::bound(key.as_bytes().len(), 0, 1, 0));
@@ -241,10 +270,12 @@ impl Session {
         let row = (kind, key, field);
         let compared =
             open.replica.compare_and_set(row, expected, value, self.writer, holding(held, room)).await;
+        let compared = compared.inspect_err(|_| span.fail("failed"));
         let (written, ticket) = compared.map_err(|e| self.stopped(&e.to_string()))?;
         self.gate.reach(ticket.position);
         if let Some(batch) = ticket.dot {
             self.gate.wrote(batch);
+            self.trace_write(&mut span, batch);
             self.grant.committed();
         }
         Ok(Ok(written))

@@ -4,6 +4,7 @@ use super::{Quota, Session, SessionError};
 use crate::tables::{ModuleTables, Statement};
 use numax_os::process::thread_time;
 use numax_sql::{Answer, Error};
+use numax_traces::Span;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,6 +25,22 @@ impl Session {
 
     /// Runs one SELECT statement on what the node has applied.
     pub(crate) async fn select(
+        &mut self,
+        statement: Arc<Statement>,
+        max_rows: usize,
+    ) -> Result<Answer, SessionError> {
+        // The span omits the statement, because its literals can be values.
+        let mut span = Span::child("query");
+        let answer = self.run_select(statement, max_rows).await;
+        span.set_text("db.system.name", || "sqlite");
+        if let Ok(answer) = &answer {
+            span.set("db.response.returned_rows", answer.rows.len());
+        }
+        span.end(&answer);
+        answer
+    }
+
+    async fn run_select(
         &mut self,
         statement: Arc<Statement>,
         max_rows: usize,

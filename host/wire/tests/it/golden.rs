@@ -58,6 +58,7 @@ fn version_1_keeps_its_bytes() {
     check(Message::Inspect { id: 7, body: "{}".into() }, "02 8020 07 027b7d");
     check(Message::Inspected { id: 7, body: "{}".into() }, "02 8021 07 027b7d");
     check(Message::Claims("ab".into()), "00 8040 6162");
+    check(Message::Traces("ab".into()), "01 8050 6162");
     check(Message::Push(vec![Bytes::from_static(b"ab"), Bytes::from_static(b"c")]), "01 0005 02 026162 0163");
     check(Message::Pull { id: 200, from: Some(vector()) }, &format!("00 0006 c801 01 {vv}"));
     check(Message::Pull { id: 200, from: None }, "00 0006 c801 00");

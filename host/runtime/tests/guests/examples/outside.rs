@@ -38,6 +38,9 @@ fn step(words: &[&str]) -> io::Result<String> {
     match *words {
         ["count"] => incr("a"),
         ["lock"] => numax::turn::lock_here("a").expect("lock"),
+        ["print", text] => println!("{text}"),
+        ["query", text] => drop(numax::sql::rows(&format!("SELECT '{text}', ?"), [text]).expect("query")),
+        ["claim", key] => return Ok(numax::claims::claim(key, key).expect("claim").to_string()),
         ["http", url, ref rest @ ..] => {
             return Ok(http(url, rest.first()).unwrap_or_else(|e| format!("{e:?}")));
         }
