@@ -12,6 +12,7 @@
 mod actions;
 mod assets;
 mod chart;
+mod history;
 mod layout;
 mod live;
 mod location;

@@ -60,6 +60,9 @@ pub(crate) struct Params {
     pub cursor: String,
     /// The value whose rows are shown, as `FAMILY/KEY`.
     pub value: Option<String>,
+    /// The key whose changes are shown, as `FAMILY/KEY`; the family may be empty. Links do not keep it, because it is slow.
+    #[serde(skip_serializing)]
+    pub history: Option<String>,
     pub module: Option<String>,
     /// The time range of the charts.
     pub minutes: Option<u64>,
@@ -76,6 +79,17 @@ impl Params {
 
     pub(crate) fn with_value(&self, family: &str, key: &str) -> Self {
         Self { value: Some(format!("{family}/{key}")), ..self.clone() }
+    }
+
+    /// The URL of this page of values with the changes of a key.
+    pub(crate) fn history_url(&self, family: &str, key: &str) -> String {
+        let history =
+            serde_urlencoded::to_string([("history", format!("{family}/{key}"))]).unwrap_or_default();
+        format!(
+            "{}{}{history}#history",
+            View::Values.url(self),
+            if self.query().is_empty() { '?' } else { '&' }
+        )
     }
 
     pub(crate) fn is_filtered(&self) -> bool {

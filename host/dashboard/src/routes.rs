@@ -20,7 +20,7 @@ use crate::actions::Action;
 use crate::assets::{ICON, Libraries};
 use crate::live::{self, Attached};
 use crate::location::{Params, View};
-use crate::{layout, views, widgets};
+use crate::{history, layout, views, widgets};
 
 /// How long the convergence page waits for a comparison. The stream delivers a later result.
 const COMPARE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -89,7 +89,11 @@ async fn page(
         view,
         content: content.unwrap_or_else(widgets::failure),
         controls: views::controls(&*node, view, &params).await,
-        form: (view == View::Sql).then(|| views::sql::query_box(&node.modules(), &params)),
+        form: match view {
+            View::Sql => Some(views::sql::query_box(&node.modules(), &params)),
+            View::Values => history::render(&*node, &params).await,
+            _ => None,
+        },
         overview: node.overview().await,
         params,
         is_admin: viewer.is_admin(),

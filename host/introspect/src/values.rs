@@ -21,6 +21,9 @@ pub struct KeyQuery {
     // Omitted when false, because older nodes reject the parameter.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub values: bool,
+    /// Lists the keys as they were at this time: RFC 3339, or a form such as `10m ago`. Later pages keep the time of the first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub at: Option<String>,
 }
 
 /// A page of keys, ordered by family and then by key.
@@ -30,6 +33,12 @@ pub struct KeyPage {
     pub keys: Vec<KeyFacts>,
     /// The cursor of the next page. Null on the last page.
     pub next: Option<String>,
+    /// With `at`: the time that was read, in RFC 3339.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at: Option<String>,
+    /// With `at`: warnings about gaps, clocks and time zones.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
 }
 
 /// A key that has a value.
@@ -62,6 +71,10 @@ pub struct ValueQuery {
     pub limit: Option<usize>,
     /// Also returns families in which the key is unset.
     pub unset: bool,
+    /// Reads the key as it was at this time: RFC 3339, or a form such as `10m ago`. Each value then has the fields `at` and
+    /// `notes`, as a page of keys has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub at: Option<String>,
 }
 
 /// The values of a key in every family that has it.

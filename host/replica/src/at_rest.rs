@@ -4,9 +4,10 @@ use numax_store::{KvBackend, KvError};
 
 pub use crate::{
     config::now_ms,
-    core::seed::Seeder,
+    core::{past::Recorded, rebuild::Rebuilder, seed::Seeder},
     log::{
-        DIR as LOG, Damage, LocalWrite, Record, Salvaged, Source, end as log_end, salvage, start as log_start,
+        DIR as LOG, Damage, LocalWrite, PinnedSegment, Record, Salvaged, Source, end as log_end, salvage,
+        start as log_start,
     },
     replica::files::{ROWS, lock_any_format},
     rows::state_view::{StateView, Value},

@@ -63,7 +63,9 @@ pub enum RestError {
 }
 
 impl RestError {
-    pub(crate) fn invalid_cursor() -> Self {
+    /// For a cursor that no page has given.
+    #[must_use]
+    pub fn invalid_cursor() -> Self {
         Self::Usage("the cursor is invalid; pass the `next` field of the previous page".to_owned())
     }
 

@@ -12,6 +12,7 @@ use crate::{
     escape::{escape, unescape},
     extended::Extended,
     inspect::inspect,
+    names::time,
     pieces::Pieces,
     store::{Store, key, kinds},
     value::{Value, is_there},
@@ -28,6 +29,9 @@ pub const LOCAL: &str = "local";
 
 /// The prefix of the reserved keys that hold the data of `wasi:keyvalue` stores.
 pub const KEYVALUE_PREFIX: &str = "__nx/kv/";
+
+/// Starts a line of [`past_values`] that is not a value. No family has this name.
+pub const WARNING: &str = "warning: ";
 
 #[derive(Clone, Copy)]
 enum Family {
@@ -74,7 +78,7 @@ impl Family {
     fn has(self, store: &Store, key: &Key) -> Result<bool, RestError> {
         match self {
             Self::Replicated(kind) => is_there(store, kind, key),
-            Self::Local => Ok(self.read(store, key)? != Value::Register(None)),
+            Self::Local => Ok(!store.is_past() && self.read(store, key)? != Value::Register(None)),
         }
     }
 
@@ -140,7 +144,7 @@ pub fn keys(store: &Store, query: &KeyQuery) -> Result<KeyPage, RestError> {
         }
         after = None;
     }
-    Ok(KeyPage { keys: page.keys, next: None })
+    Ok(KeyPage { keys: page.keys, ..KeyPage::default() })
 }
 
 /// A page of keys that is being filled.
@@ -169,7 +173,7 @@ impl Page {
     /// `position` says where the next page continues within the last key, and is empty if that key is complete.
     fn ending_at(self, position: &str) -> KeyPage {
         let next = self.keys.last().map(|last| format!("{}{position} {}", last.family, last.key));
-        KeyPage { keys: self.keys, next }
+        KeyPage { keys: self.keys, next, ..KeyPage::default() }
     }
 }
 
@@ -210,6 +214,34 @@ pub fn values(store: &Store, name: &str, query: &ValueQuery) -> Result<ValueFact
         }));
     }
     Ok(ValueFacts { text: lines.join("\n"), json: format!("{:#}", Json::Array(json)) })
+}
+
+/// The values of a key in a [past](Store::past) state, with the time and the warnings that belong to that state.
+///
+/// # Errors
+/// As [`values`].
+pub fn past_values(
+    store: &Store,
+    name: &str,
+    family: Option<&str>,
+    notes: &[String],
+) -> Result<ValueFacts, RestError> {
+    let (at, warnings) = (time(store.now_ms()), notes.iter().map(|note| format!("\n{WARNING}{note}")));
+    let (lines, mut json) = whole(store, &key(name)?, &Family::listed(family)?, false)?;
+    if lines.is_empty() {
+        let among = family.map(|family| format!(" among the {family}")).unwrap_or_default();
+        let notes: String = notes.iter().map(|note| format!("; {note}")).collect();
+        return Err(RestError::Nothing(format!(
+            "there was nothing under {name:?}{among} at {at}; `numax history` lists the changes of a key{notes}"
+        )));
+    }
+    for value in &mut json {
+        (value["at"], value["notes"]) = (json!(at), json!(notes));
+    }
+    Ok(ValueFacts {
+        text: lines.join("\n") + &warnings.collect::<String>(),
+        json: format!("{:#}", Json::Array(json)),
+    })
 }
 
 fn whole(

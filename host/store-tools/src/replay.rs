@@ -63,7 +63,7 @@ pub fn replay(source: &Path, new: &Path, node: NodeId, engine: Engine) -> Result
         let file = File::open(source).map_err(RestError::io(format!("opening {}", source.display())))?;
         let mut lines = Lines::new(BufReader::new(file))?;
         if !lines.is_complete() {
-            return Err(unfit("it is a partial export, or the export of a trimmed log"));
+            return Err(unfit("it was exported with a filter other than --until, or from a trimmed log"));
         }
         add_all(&mut lines, &mut applier, &mut core)?;
     }

@@ -19,7 +19,8 @@ use crate::{RestError, escape, scratch::Scratch};
 /// The rows of one moment and the log: of a copy of a stopped datastore, or of one that this process has open.
 pub struct Store {
     view: StateView,
-    disk: Arc<FsDisk>,
+    /// None for a past state, which has neither a log nor node-local values.
+    disk: Option<Arc<FsDisk>>,
     path: String,
     node: NodeId,
     engine: Engine,
@@ -75,7 +76,7 @@ impl Store {
             Ok((node, StateView::new(rows.current().view()?)?))
         };
         let (node, view) = open().map_err(failed)?;
-        Ok(Self { view, disk, path, node, engine, now_ms: now_ms(), _scratch: Some(scratch) })
+        Ok(Self { view, disk: Some(disk), path, node, engine, now_ms: now_ms(), _scratch: Some(scratch) })
     }
 
     /// What a datastore at `dir` has now that this process has open. Blocks.
@@ -87,13 +88,25 @@ impl Store {
         let (disk, path) = (Arc::new(FsDisk::open(dir)?), dir.display().to_string());
         Ok(Self {
             view,
-            disk,
+            disk: Some(disk),
             path,
             node: replica.node(),
             engine: replica.engine(),
             now_ms: replica.now_ms(),
             _scratch: None,
         })
+    }
+
+    /// The rows that a cluster had at `at_ms`, which also decides what has expired.
+    #[must_use]
+    pub fn past(view: StateView, at_ms: u64) -> Self {
+        let (path, node, engine) = Default::default();
+        Self { view, disk: None, path, node, engine, now_ms: at_ms, _scratch: None }
+    }
+
+    /// Whether it is a [past](Self::past) state.
+    pub(crate) fn is_past(&self) -> bool {
+        self.disk.is_none()
     }
 
     /// Where the datastore lies, as it was named.
@@ -135,7 +148,8 @@ impl Store {
     /// # Errors
     /// See there.
     pub fn log(&self, visit: impl FnMut(u64, Record)) -> Result<Salvaged, RestError> {
-        Ok(salvage(&*self.disk, LOG, visit)?)
+        let Some(disk) = &self.disk else { return Ok(Salvaged::default()) };
+        Ok(salvage(&**disk, LOG, visit)?)
     }
 }
 

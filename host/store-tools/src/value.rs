@@ -51,7 +51,11 @@ impl Value {
         Self::of(store.rows(), kind, key, store.now_ms())
     }
 
-    pub(crate) fn of(view: &StateView, kind: Kind, key: &Key, now_ms: u64) -> Result<Self, RestError> {
+    /// Reads a value from a view of rows. `now_ms` decides what has expired.
+    ///
+    /// # Errors
+    /// See [`read`](Self::read).
+    pub fn of(view: &StateView, kind: Kind, key: &Key, now_ms: u64) -> Result<Self, RestError> {
         let rows = view.value(kind, key);
         let all = Range::default();
         Ok(match kind {
@@ -178,11 +182,19 @@ fn text(rows: &dyn Rows) -> Result<Value, RestError> {
 /// # Errors
 /// When its head cannot be read or is damaged.
 pub fn is_there(store: &Store, kind: Kind, key: &Key) -> Result<bool, RestError> {
+    is_in(store.rows(), kind, key, store.now_ms())
+}
+
+/// Like [`is_there`], for a view of rows at `now_ms`.
+///
+/// # Errors
+/// As there.
+pub fn is_in(view: &StateView, kind: Kind, key: &Key, now_ms: u64) -> Result<bool, RestError> {
     if matches!(kind, Kind::EXPIRING | Kind::CLAIMS) {
         // Rows that have expired, and attempts that have not won, are no value.
-        return Ok(Extended::read(store.rows(), kind, key, store.now_ms())?.is_some());
+        return Ok(Extended::read(view, kind, key, now_ms)?.is_some());
     }
-    let head = store.rows().value(kind, key).get(HEAD)?;
+    let head = view.value(kind, key).get(HEAD)?;
     Ok(head.map_or(Ok(false), |head| exists(kind, &head))?)
 }
 

@@ -26,6 +26,9 @@
 mod decode;
 mod encode;
 mod origins;
+mod skim;
+
+pub use skim::{SkimmedOps, Skimmer};
 
 use crate::{
     hlc::Hlc,

@@ -22,7 +22,10 @@ pub(super) async fn render(node: &dyn RuntimeIntrospection, params: &Params) -> 
             @if !page.values.is_empty() {
                 (list(&page, params))
             } @else if params.is_filtered() {
-                (empty("No values match", "The filter matches the start of a key. Shorten it, or choose all families.", None))
+                @let removed = (!params.prefix.is_empty()).then(|| html! {
+                    p { a href=(params.history_url(&params.family, &params.prefix)) { "Show the history of this key" } }
+                });
+                (empty("No values match", "The filter matches the start of a key. Shorten it, or choose all families.", removed))
             } @else {
                 @let example = command("set", &node.node().datastore, &["greeting", "hello"]);
                 (empty("No values yet", "Values appear when a module writes them. You can also write one yourself:", Some(example)))
@@ -73,6 +76,7 @@ fn details(ValueDetail { summary, rows, more }: &ValueDetail, params: &Params, d
             header {
                 h2.mono { (text(&summary.key)) }
                 a href=(View::Operations.url(&Params::for_key(&summary.family, &summary.key))) { "Watch" }
+                a href=(params.history_url(&summary.family, &summary.key)) { "History" }
                 a href=(View::Values.url(&Params { value: None, ..params.clone() })) data-key="Escape" { "Close" }
             }
             p.preview.mono { (text(&summary.preview)) }

@@ -12,6 +12,7 @@
 //! - `read`, `stored`: for peers; `give`, `receive`, `page`, `abridge`: state transfer; `tidy`: trimming the log;
 //! - `reclaim`: freeing the disk space of deleted rows;
 //! - `fold`: compacting texts; `seed`: writing rows that come from no log;
+//! - `past`, `rebuild`: for tools that read earlier states;
 //! - `machine`: when all this happens.
 
 mod abridge;
@@ -30,9 +31,11 @@ pub mod machine;
 mod merge;
 mod open;
 mod page;
+pub(crate) mod past;
 mod pending;
 mod prepare;
 mod read;
+pub(crate) mod rebuild;
 mod receive;
 mod recent;
 mod reclaim;

@@ -24,6 +24,7 @@
 mod frame;
 mod index;
 mod open;
+mod pinned;
 mod read;
 mod record;
 mod segment;
@@ -33,6 +34,8 @@ mod trim;
 mod writer;
 
 pub(crate) use open::{begin_at, open};
+pub use pinned::PinnedSegment;
+pub(crate) use pinned::pin;
 pub(crate) use read::LogReader;
 pub use record::{LocalWrite, Record, Source};
 pub use survey::{Damage, Salvaged, end, salvage, start};

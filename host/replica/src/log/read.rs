@@ -117,6 +117,11 @@ impl LogReader {
         self.unlogged.write().unwrap_or_else(PoisonError::into_inner).clone_from(unlogged);
     }
 
+    /// All segments, oldest first.
+    pub(crate) fn segments(&self) -> Vec<Arc<Segment>> {
+        self.segments.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
     /// The first segment.
     pub(super) fn first(&self) -> Option<Arc<Segment>> {
         self.segments.read().unwrap_or_else(PoisonError::into_inner).first().cloned()

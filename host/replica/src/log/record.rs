@@ -71,6 +71,16 @@ pub(super) fn encode(
     }
 }
 
+/// The encoded batch of a record, if it has one. The rest of the record is not checked.
+pub(super) fn batch(record: &[u8]) -> Result<Option<&[u8]>, CodecError> {
+    let mut reader = Reader::borrowing(record);
+    let flags = reader.u8("record flags")?;
+    if flags & SAYS_SYNCED != 0 {
+        reader.varint("unsynced bytes")?;
+    }
+    (flags & HAS_BATCH != 0).then(|| reader.bytes("batch", MAX_RECORD)).transpose()
+}
+
 /// Reads a record; the parts share its memory.
 pub(super) fn decode(bytes: Bytes) -> Result<Record, CodecError> {
     Ok(decode_whole(bytes)?.0)
@@ -128,6 +138,7 @@ mod tests {
             let local: Vec<LocalWrite> = local.into_iter().map(|(k, v)| (k.into(), v.map(Bytes::from))).collect();
             let mut out = Vec::new();
             encode(&mut out, batch.as_deref(), source, &local, unsynced);
+            prop_assert_eq!(super::batch(&out), Ok(batch.as_deref()));
             let want = Record { batch: batch.map(Bytes::from), source, local };
             prop_assert_eq!(decode_whole(out.into()), Ok((want, unsynced)));
         }

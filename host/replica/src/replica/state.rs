@@ -9,8 +9,9 @@ use crate::{
     core::{
         Ask, Health, Ingested, Read, Request, Response, Told, TransferState,
         machine::{Event, FLUSH_CHUNK_BYTES},
+        past::Recorded,
     },
-    error::CommitError,
+    error::{CommitError, LogError},
     rows::state_view::StateView,
 };
 
@@ -62,6 +63,20 @@ impl Replica {
     /// When the engine cannot be read.
     pub fn flushed_view(&self) -> Result<StateView, numax_store::KvError> {
         StateView::new(self.inner.reader.shared.engine().view()?)
+    }
+
+    /// The log with everything that was committed before the call, and the checkpoint. Blocks for a moment.
+    ///
+    /// # Errors
+    /// When the log cannot be written or opened.
+    pub fn recorded(&self) -> Result<Recorded, LogError> {
+        let open = self.inner.machine().core.begin_recorded();
+        open()
+    }
+
+    /// The datastore's directory.
+    pub fn dir(&self) -> &std::path::Path {
+        &self.inner.config.dir
     }
 
     /// See [`Core::transfer_state`](crate::Core::transfer_state). Blocks for a moment.

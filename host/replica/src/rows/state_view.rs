@@ -96,6 +96,17 @@ impl StateView {
         self.notes.position
     }
 
+    /// The node's clock when it had these rows. A batch can be later only if it came by a state transfer, or if its writer's
+    /// clock was too far ahead to be adopted.
+    pub fn clock(&self) -> numax_crdt::Hlc {
+        self.notes.clock
+    }
+
+    /// Whether some batches in the rows came by a state transfer or a migration, and not through a log.
+    pub fn has_unlogged(&self) -> bool {
+        !self.known.unlogged.is_empty()
+    }
+
     /// The first key of a family behind `after` (none: of all) that begins with `prefix`.
     ///
     /// # Errors

@@ -2,7 +2,8 @@
 //!
 //! # Format, version 1
 //! The first line is `{"numax_log": 1, "complete": BOOL}`; it is complete when it leads to the whole state: nothing was left out,
-//! and the log reaches back to the beginning. Each other line is one record:
+//! and the log reaches back to the beginning. An export that only ends early has `"prefix": true` instead, and leads to an
+//! earlier state. Each other line is one record:
 //!
 //! ```text
 //! {"end": position behind it, "remote": bool, "dot": ORIGIN#SEQ, "hlc": "MS.COUNTER", "time": …, "heads": [DOT], "ops": [OP],
@@ -13,6 +14,7 @@
 //! Keys, rows and values are in the form of [`escape`](crate::escape). The binary form of a batch is a function of its content,
 //! so the lines lead back to the very bytes. `end`, `remote` and `time` are for people and not read.
 
+mod later;
 mod read;
 mod write;
 

@@ -37,11 +37,12 @@ impl<R: BufRead> Lines<R> {
             }
             None => return Err(lines.wrong("the file is not the output of `numax log export`")),
         }
-        lines.complete = first.get("complete").and_then(Json::as_bool).unwrap_or(false);
+        lines.complete =
+            ["complete", "prefix"].iter().any(|field| first.get(*field) == Some(&Json::Bool(true)));
         Ok(lines)
     }
 
-    /// Whether the lines say that they lead to the whole state.
+    /// Whether the lines say that they lead to a whole state: the last one of their log, or an earlier one.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.complete

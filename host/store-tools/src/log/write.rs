@@ -7,7 +7,7 @@ use numax_replica::at_rest::{LOG, Record, Salvaged, Source, salvage};
 use numax_store::FsDisk;
 use serde_json::{Map, Value as Json, json};
 
-use super::VERSION;
+use super::{VERSION, later::Later};
 use crate::{
     RestError,
     escape::escape,
@@ -21,6 +21,8 @@ pub struct Filter {
     pub after: Option<u64>,
     /// Records that end at this log position or before it.
     pub until: Option<u64>,
+    /// Batches up to this time in Unix milliseconds, without those that depend on a later one.
+    pub until_ms: Option<u64>,
     /// Batches of these origins.
     pub origin: Option<OriginPattern>,
     /// Batches with these numbers.
@@ -35,7 +37,12 @@ impl Filter {
     /// Whether nothing is left out.
     #[must_use]
     pub fn is_all(&self) -> bool {
-        self.after.is_none() && self.until.is_none() && self.takes_all_batches()
+        self.is_prefix() && self.until.is_none() && self.until_ms.is_none()
+    }
+
+    /// Whether at most the end of the log is left out.
+    fn is_prefix(&self) -> bool {
+        self.after.is_none() && self.takes_all_batches()
     }
 
     fn takes_all_batches(&self) -> bool {
@@ -93,17 +100,33 @@ pub fn export(dir: &Path, filter: &Filter, out: &mut dyn Write) -> Result<Export
         return Err(RestError::Unfit(detail));
     }
     let (mut records, mut left_out) = (0, 0);
-    let mut written =
-        writeln!(out, "{}", json!({ "numax_log": VERSION, "complete": filter.is_all() && start == Some(0) }));
+    let mut head = json!({ "numax_log": VERSION, "complete": filter.is_all() && start == Some(0) });
+    if filter.is_prefix() && !filter.is_all() && start == Some(0) {
+        head["prefix"] = true.into();
+    }
+    // The first line waits for a record, so that nothing is written for a time that is refused.
+    let (mut head, mut written) = (Some(head), Ok(()));
+    let (mut later, mut earliest_ms) = (Later::new(filter.until_ms.unwrap_or(u64::MAX)), u64::MAX);
     let log = salvage(&disk, place, |end, record| {
         let batch = record.batch.clone().and_then(|batch| Batch::decode(batch).ok());
-        if written.is_err() || !filter.wants(end, batch.as_ref()) {
+        earliest_ms = earliest_ms.min(batch.as_ref().map_or(u64::MAX, |batch| batch.hlc.ms()));
+        if written.is_err() || later.is_later(batch.as_ref()) || !filter.wants(end, batch.as_ref()) {
             left_out += 1;
             return;
         }
         records += 1;
-        written = writeln!(out, "{}", line(end, &record, batch.as_ref()));
+        let mut lines = head.take().into_iter().chain([line(end, &record, batch.as_ref())]);
+        written = lines.try_for_each(|line| writeln!(out, "{line}"));
     })?;
+    if let Some(head) = head {
+        if let Some(until_ms) = filter.until_ms.filter(|until_ms| later.any() && *until_ms < earliest_ms) {
+            let (until, start) = (time(until_ms), time(earliest_ms));
+            return Err(RestError::Unfit(format!(
+                "{until} is before the log, which starts at {start}; choose a later time"
+            )));
+        }
+        written = writeln!(out, "{head}");
+    }
     written.and_then(|()| out.flush()).map_err(RestError::io("writing the lines"))?;
     Ok(Exported { records, left_out, log })
 }

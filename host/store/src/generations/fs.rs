@@ -5,7 +5,8 @@ use std::{
     fs::{self, File},
     io::{ErrorKind, Write},
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    time::UNIX_EPOCH,
 };
 
 use numax_os::{files::Names, usage};
@@ -38,6 +39,15 @@ pub struct FsGenerations {
     engine: Engine,
     room: Option<Arc<Room>>,
     state: Mutex<State>,
+    /// An engine can be opened only once, so all readers of the checkpoint share it.
+    open_saved: Mutex<Option<OpenSaved>>,
+}
+
+/// A checkpoint that may still have readers.
+struct OpenSaved {
+    number: u64,
+    engine: Weak<dyn KvBackend>,
+    home: Weak<Home>,
 }
 
 struct State {
@@ -313,7 +323,7 @@ impl FsGenerations {
         };
         let current = Rewritable::new(current.unwrap_or_else(nothing));
         let state = Mutex::new(State { named, current, next: None });
-        let rows = Self { dir: dir.to_owned(), engine, room, state };
+        let rows = Self { dir: dir.to_owned(), engine, room, state, open_saved: Mutex::default() };
         if is_there {
             // The last process may have ended before it synced `CURRENT`: a power cut would bring back one that names what is
             // removed here.
@@ -389,7 +399,16 @@ impl FsGenerations {
         self.name(&mut state, |named| named.saved = saved)?;
         drop(state);
         if let Some((last, _)) = last {
-            Home::new(&self.dir.join(last.to_string())).abandon();
+            // Its files stay until its last reader has closed it.
+            let open = self
+                .open_saved
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .take_if(|open| open.number == last);
+            match open.and_then(|open| open.home.upgrade()) {
+                Some(home) => home.abandon(),
+                None => Home::new(&self.dir.join(last.to_string())).abandon(),
+            }
         }
         Ok(())
     }
@@ -479,8 +498,26 @@ impl Generations for FsGenerations {
     }
 
     fn saved(&self) -> Result<Option<Arc<dyn KvRead>>, KvError> {
+        let mut open = self.open_saved.lock().unwrap_or_else(PoisonError::into_inner);
         let Some((number, engine)) = self.lock().named.saved else { return Ok(None) };
-        Ok(Some(open_at(&self.dir, number, engine, None)?.engine))
+        if let Some(shared) =
+            open.as_ref().filter(|open| open.number == number).and_then(|open| open.engine.upgrade())
+        {
+            return Ok(Some(shared));
+        }
+        let Open { engine, home } = open_at(&self.dir, number, engine, None)?;
+        // A reader of the checkpoint before this one keeps its entry until `name_saved` has taken it.
+        if open.as_ref().is_none_or(|open| open.engine.strong_count() == 0) {
+            *open = Some(OpenSaved { number, engine: Arc::downgrade(&engine), home: Arc::downgrade(&home) });
+        }
+        Ok(Some(engine))
+    }
+
+    fn saved_ms(&self) -> Option<u64> {
+        let (number, _) = self.lock().named.saved?;
+        // The directory changes when the engine creates its files, which is after the rows' view was taken.
+        let changed = fs::metadata(self.dir.join(number.to_string())).ok()?.modified().ok()?;
+        u64::try_from(changed.duration_since(UNIX_EPOCH).ok()?.as_millis()).ok()
     }
 
     fn spare(&self) -> u64 {

@@ -67,6 +67,11 @@ pub trait Generations: Send + Sync {
     /// When it cannot be opened.
     fn saved(&self) -> Result<Option<Arc<dyn KvRead>>, KvError>;
 
+    /// When the checkpoint was made, in Unix milliseconds. None if there is no checkpoint, or its time is not known.
+    fn saved_ms(&self) -> Option<u64> {
+        None
+    }
+
     /// Copies all rows of a view as the new checkpoint, synced: from it and the log after it damaged rows can be
     /// rebuilt. Takes long.
     ///

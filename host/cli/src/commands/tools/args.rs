@@ -55,6 +55,9 @@ pub(crate) struct KeysArgs {
     /// Has no effect; accepted for scripts of pre-release builds
     #[arg(long, hide = true)]
     pub removed: bool,
+    /// Read the state at this time from a running node: RFC 3339, or a form such as "10m ago"
+    #[arg(long, value_name = "TIME")]
+    pub at: Option<String>,
     #[command(flatten)]
     pub look: LookArgs,
     /// Print JSON
@@ -70,8 +73,32 @@ pub(crate) struct GetArgs {
     /// Only this family: counters, pn-counters, registers, maps, sets, lists, docs, expiring, claims, blobs, local
     #[arg(long, alias = "kind", value_name = "FAMILY")]
     pub family: Option<String>,
+    /// Read the state at this time from a running node: RFC 3339, or a form such as "10m ago"
+    #[arg(long, value_name = "TIME")]
+    pub at: Option<String>,
     #[command(flatten)]
     pub look: LookArgs,
+    /// Print JSON
+    #[arg(long)]
+    pub json: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct HistoryArgs {
+    /// Key; write a backslash as \\ and any byte as \xNN
+    #[arg(value_name = "KEY")]
+    pub key: String,
+    /// Only this family: counters, pn-counters, registers, maps, sets, lists, docs, expiring, claims, blobs
+    #[arg(long, value_name = "FAMILY")]
+    pub family: Option<String>,
+    /// Only changes at or after this time: RFC 3339, or a form such as "10m ago"
+    #[arg(long, value_name = "TIME")]
+    pub from: Option<String>,
+    /// Maximum number of changes, up to 1000
+    #[arg(long, value_name = "N", default_value_t = 20)]
+    pub limit: usize,
+    #[command(flatten)]
+    pub target: TargetArgs,
     /// Print JSON
     #[arg(long)]
     pub json: bool,
@@ -115,6 +142,9 @@ pub(crate) struct ExportKeysArgs {
     /// Write strings as JSON defines them, without the escapes \\ and \xNN; import the file with the same flag
     #[arg(long)]
     pub plain_strings: bool,
+    /// Read the state at this time from a running node: RFC 3339, or a form such as "10m ago"
+    #[arg(long, value_name = "TIME")]
+    pub at: Option<String>,
     #[command(flatten)]
     pub look: LookArgs,
 }
@@ -168,9 +198,10 @@ pub(crate) struct LogArgs {
 pub(crate) enum LogCommand {
     /// Print a datastore's log as JSON lines, with the id, time and operations of each batch
     ///
-    /// `numax replay` rebuilds the datastore from an unfiltered export.
+    /// `numax replay` rebuilds the datastore from an export that has no filter, or only --until.
     #[command(after_help = "Examples:\n  \
         numax log export --data ./data --out log.jsonl\n  \
+        numax log export --data ./data --until \"10m ago\" --out earlier.jsonl\n  \
         numax log export --data ./data --key demo:visits --family counters\n  \
         numax log export --data ./data --origin 3fa2c1d0 --seq 120..130")]
     Export(Box<ExportArgs>),
@@ -186,9 +217,9 @@ pub(crate) struct ExportArgs {
     /// Only records after this log position
     #[arg(long, value_name = "POSITION")]
     pub after: Option<u64>,
-    /// Only records up to this log position
-    #[arg(long, value_name = "POSITION")]
-    pub until: Option<u64>,
+    /// Only records up to this log position, or up to this time: RFC 3339, or a form such as "10m ago"
+    #[arg(long, value_name = "POSITION|TIME")]
+    pub until: Option<String>,
     /// Only batches from this origin: NODE or NODE/START, where NODE is a name, an id or a prefix of one
     #[arg(long, value_name = "ORIGIN")]
     pub origin: Option<String>,

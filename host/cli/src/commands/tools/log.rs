@@ -5,6 +5,8 @@ use std::io::{self, BufWriter, Read, Write};
 use std::ops::RangeInclusive;
 use std::path::Path;
 
+use numax_history::{HistoryError, parse_time};
+use numax_replica::at_rest::now_ms;
 use numax_store_tools::RestError;
 use numax_store_tools::log::{Filter, Lines, export};
 use numax_store_tools::names::OriginPattern;
@@ -92,14 +94,23 @@ fn filter(args: &ExportArgs) -> Result<Filter, Failure> {
         None => None,
         Some(name) => kinds(Some(name)).map_err(failure)?.first().copied(),
     };
+    let until = args.until.as_deref().and_then(|text| text.parse().ok());
     Ok(Filter {
         after: args.after,
-        until: args.until,
+        until,
+        until_ms: args.until.as_deref().filter(|_| until.is_none()).map(past_time).transpose()?,
         origin: origin.transpose()?,
         seq: args.seq.as_deref().map(numbers).transpose()?,
         key: args.key.as_deref().map(key).transpose().map_err(failure)?,
         kind,
     })
+}
+
+fn past_time(text: &str) -> Result<u64, Failure> {
+    let (now_ms, wrong) = (now_ms(), |error: HistoryError| Failure::usage(format!("--until: {error}")));
+    let time = parse_time(text, now_ms).map_err(wrong)?;
+    super::history::warn(time.note.as_slice());
+    if time.ms > now_ms { Err(wrong(HistoryError::Future { at_ms: time.ms, now_ms })) } else { Ok(time.ms) }
 }
 
 /// Replaces the name in `NAME` or `NAME/START` with the node's id. A name such as `a` wins over the ids that start with it.

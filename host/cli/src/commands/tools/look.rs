@@ -3,7 +3,7 @@
 use std::io::{self, BufWriter, Write};
 
 use numax_crdt::limits::RESERVED_PREFIX;
-use numax_introspect::format::escape_bidi;
+use numax_introspect::format::{escape_bidi, printable};
 use numax_introspect::{KeyFacts, KeyQuery, ValueQuery};
 use numax_store_tools::store::Store;
 use numax_store_tools::{RestError, look};
@@ -11,6 +11,7 @@ use serde_json::json;
 
 use super::args::{ExportKeysArgs, GetArgs, InspectArgs, KeysArgs, LookArgs};
 use super::failure;
+use super::history::{ask, warn};
 use super::interrupt::clean_up_on_signals;
 use crate::commands::print;
 use crate::exit::Failure;
@@ -22,12 +23,19 @@ enum Source {
 }
 
 impl Source {
-    fn open(args: &LookArgs) -> Result<Self, Failure> {
+    fn open(args: &LookArgs, at: Option<&str>) -> Result<Self, Failure> {
         if let Some(node) = args.target.connect_if_running()? {
             return Ok(Self::Node(Box::new(node)));
         }
-        clean_up_on_signals();
         let dir = args.target.data.dir()?;
+        if at.is_some() {
+            return Err(Failure::failed(format!(
+                "--at needs a running node, and none has {} open; start the node, or use `numax log export --until` and \
+                 `numax replay`",
+                dir.display()
+            )));
+        }
+        clean_up_on_signals();
         match Store::open(&dir, args.scratch.scratch.as_deref()) {
             Ok(store) => Ok(Self::Datastore(Box::new(store))),
             Err(RestError::NoDatastore { .. }) => Err(Failure::no_datastore(&dir)),
@@ -43,9 +51,13 @@ impl Source {
     ) -> Result<(), Failure> {
         loop {
             let page = match self {
+                Self::Node(node) if query.at.is_some() => ask(node, async |node| node.keys(&query).await)?,
                 Self::Node(node) => node.call(async |node| node.keys(&query).await)?,
                 Self::Datastore(store) => look::keys(store, &query).map_err(failure)?,
             };
+            if query.cursor.is_none() {
+                warn(&page.notes);
+            }
             let written = page.keys.iter().try_for_each(&mut write);
             if written.is_err() || page.next.is_none() {
                 return check_output(written);
@@ -72,12 +84,19 @@ pub(crate) fn inspect(args: &InspectArgs) -> Result<(), Failure> {
 }
 
 pub(crate) fn get(args: &GetArgs) -> Result<(), Failure> {
-    let query = ValueQuery { family: args.family.clone(), ..ValueQuery::default() };
+    let query = ValueQuery { family: args.family.clone(), at: args.at.clone(), ..ValueQuery::default() };
     values(&args.look, &args.key, &query, args.json)
 }
 
 fn values(args: &LookArgs, key: &str, query: &ValueQuery, json: bool) -> Result<(), Failure> {
-    let shown = match Source::open(args)? {
+    let shown = match Source::open(args, query.at.as_deref())? {
+        Source::Node(node) if query.at.is_some() => {
+            let found = ask(&node, async |node| node.values(key, query, json).await)?;
+            let (warnings, values): (Vec<_>, Vec<_>) =
+                found.lines().partition(|line| line.starts_with(look::WARNING));
+            warnings.iter().for_each(|line| eprintln!("{}", printable(line)));
+            values.join("\n")
+        }
         Source::Node(node) => node.call(async |node| node.values(key, query, json).await)?,
         Source::Datastore(store) => {
             let found = look::values(&store, key, query).map_err(failure)?;
@@ -92,8 +111,10 @@ pub(crate) fn keys(args: &KeysArgs) -> Result<(), Failure> {
     if args.removed {
         eprintln!("warning: --removed has no effect: a datastore keeps no record of removed keys");
     }
-    let query = KeyQuery { prefix: args.prefix.clone(), family: args.family.clone(), ..KeyQuery::default() };
-    let (source, mut out, mut first) = (Source::open(&args.look)?, BufWriter::new(io::stdout().lock()), true);
+    let (prefix, family, at) = (args.prefix.clone(), args.family.clone(), args.at.clone());
+    let source = Source::open(&args.look, at.as_deref())?;
+    let query = KeyQuery { prefix, family, at, ..KeyQuery::default() };
+    let (mut out, mut first) = (BufWriter::new(io::stdout().lock()), true);
     source.write_keys(query, |found| match args.json {
         true => write!(out, "{}{}", if std::mem::take(&mut first) { "[\n  " } else { ",\n  " }, json!(found)),
         false => writeln!(out, "{} {}", found.family, escape_bidi(&found.key)),
@@ -105,12 +126,14 @@ pub(crate) fn keys(args: &KeysArgs) -> Result<(), Failure> {
 }
 
 pub(crate) fn export(args: &ExportKeysArgs) -> Result<(), Failure> {
-    let (source, mut out) = (Source::open(&args.look)?, BufWriter::new(io::stdout().lock()));
+    let (source, mut out) =
+        (Source::open(&args.look, args.at.as_deref())?, BufWriter::new(io::stdout().lock()));
     let mut binary = 0;
-    // A query without a family covers only the replicated families.
-    let local = args.family.is_none().then(|| Some(look::LOCAL.to_owned()));
+    // A query without a family covers only the replicated families. Node-local values have no past.
+    let local = (args.family.is_none() && args.at.is_none()).then(|| Some(look::LOCAL.to_owned()));
     for family in [args.family.clone()].into_iter().chain(local) {
-        let query = KeyQuery { prefix: args.prefix.clone(), family, values: true, ..KeyQuery::default() };
+        let (prefix, at) = (args.prefix.clone(), args.at.clone());
+        let query = KeyQuery { prefix, family, values: true, at, ..KeyQuery::default() };
         source.write_keys(query, |found| {
             let is_internal =
                 found.key.starts_with(RESERVED_PREFIX) && !found.key.starts_with(look::KEYVALUE_PREFIX);

@@ -1,8 +1,9 @@
-//! Tools for datastores: `inspect`, `keys`, `get`, `set`, `remove`, `export`, `import`, `diff`, `log export`, `replay`. What they do is in [`numax_store_tools`]; here
+//! Tools for datastores: `inspect`, `keys`, `get`, `history`, `set`, `remove`, `export`, `import`, `diff`, `log export`, `replay`. What they do is in [`numax_store_tools`]; here
 //! it is asked for and printed.
 
 pub(crate) mod args;
 mod diff;
+mod history;
 mod import;
 mod input;
 mod interrupt;
@@ -13,6 +14,7 @@ mod replay;
 mod write;
 
 pub(crate) use diff::run as diff;
+pub(crate) use history::run as history;
 pub(crate) use import::run as import;
 pub(crate) use log::run as log;
 pub(crate) use look::{export, get, inspect, keys};

@@ -218,3 +218,19 @@ fn hostile_and_large_values_stay_short_text() {
     }
     assert_eq!(listed, [50, 50, 20]);
 }
+
+#[test]
+fn the_value_page_shows_the_history_of_a_key_also_after_its_removal() {
+    let site = Site::new();
+    let dashboard = Dashboard::start(&site, "");
+    site.numax("set <k> <b>old --data d").expect(0, &[]);
+    let link = "history=registers%2F%3Ck%3E#history";
+    until("the value has a link", || dashboard.get("values?value=registers/%3Ck%3E").body.contains(link));
+    site.numax("remove <k> --data d").expect(0, &[]);
+    until("the filter has a link", || {
+        dashboard.get("values?prefix=%3Ck%3E").body.contains("history=%2F%3Ck%3E")
+    });
+    let page = dashboard.get("values?history=%2F%3Ck%3E").expect(200, "&lt;b&gt;old").body;
+    assert!(page.contains("&lt;removed&gt;") && !page.contains("<k>"), "{page}");
+    dashboard.get("values?history=trees/k").expect(200, "not a family");
+}

@@ -1,6 +1,7 @@
 //! The API, and the commands that use it, against real nodes.
 
 mod access;
+mod checks;
 mod claims;
 mod copies;
 mod curl;
@@ -8,16 +9,20 @@ mod curl;
 mod dashboard;
 mod deploy;
 mod extended;
+mod history;
 mod import;
 mod keys;
 mod modules;
 mod readiness;
+mod releases;
 mod retire;
 mod short_forms;
 pub mod sql;
 mod status;
 pub mod support;
 mod tables;
+mod undo;
+mod variables;
 
 #[cfg(not(feature = "dashboard"))]
 #[test]

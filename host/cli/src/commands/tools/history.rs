@@ -1,0 +1,50 @@
+//! `numax history`, and the requests of `--at`. Only a running node reads the past.
+
+use numax_admin::{Client, ClientError};
+use numax_introspect::HistoryQuery;
+use numax_introspect::format::printable;
+use serde_json::json;
+
+use super::args::HistoryArgs;
+use crate::commands::{print, print_json};
+use crate::exit::Failure;
+use crate::progress::with_ticks;
+use crate::target::{Running, new_route_failure};
+
+pub(crate) fn run(args: &HistoryArgs) -> Result<(), Failure> {
+    let (key, family, from) = (args.key.clone(), args.family.clone(), args.from.clone());
+    let query = HistoryQuery { key, family, from, limit: Some(args.limit) };
+    let history = ask(&args.target.connect()?, async |node| node.key_history(&query).await)?;
+    if args.json {
+        print_json(&json!(history));
+        return Ok(());
+    }
+    history.lines().lines().for_each(print);
+    eprintln!("{}{}", history.extent(), if history.more { "; raise --limit to see them" } else { "" });
+    warn(&history.notes);
+    Ok(())
+}
+
+/// Sends a request that reads the log, and shows that it is still running.
+pub(super) fn ask<T>(
+    node: &Running,
+    request: impl AsyncFnOnce(&Client) -> Result<T, ClientError>,
+) -> Result<T, Failure> {
+    node.block_on(async |node| with_ticks("reading the history", request(node)).await).map_err(|error| {
+        match error {
+            // Older nodes refuse every parameter that they do not know.
+            ClientError::Problem(problem)
+                if problem.status == 400 && problem.detail.contains("unknown field `at`") =>
+            {
+                Failure::failed("the node does not support --at; upgrade its numax")
+            }
+            error => new_route_failure(error),
+        }
+    })
+}
+
+pub(super) fn warn(notes: &[String]) {
+    for note in notes {
+        eprintln!("warning: {}", printable(note));
+    }
+}
