@@ -25,7 +25,9 @@ pub struct Node {
     /// Its datastore.
     pub data: PathBuf,
     log: PathBuf,
-    /// What follows `numax run`. The first is the module.
+    /// `run`, or `serve` for a node without a module.
+    verb: &'static str,
+    /// What follows the verb. For `run`, the first is the module.
     arguments: Vec<String>,
     /// A program and its arguments that run `numax`. Usually empty.
     wrapper: Vec<OsString>,
@@ -70,6 +72,7 @@ impl Node {
             cluster,
             data: dir.join("data"),
             log: dir.join("log.txt"),
+            verb: "run",
             arguments: vec![module.display().to_string()],
             wrapper: Vec::new(),
             environment: Vec::new(),
@@ -82,6 +85,13 @@ impl Node {
         node.flag("--data", data);
         node.flag("--http", http);
         node.flag("--node-name", name);
+        Ok(node)
+    }
+
+    /// A node that gets its modules by deployment.
+    pub fn without_module(numax: &Path, home: &Path, name: &str) -> Result<Self> {
+        let mut node = Self { verb: "serve", ..Self::new(numax, home, name, Path::new(""))? };
+        node.arguments.remove(0);
         Ok(node)
     }
 
@@ -123,7 +133,7 @@ impl Node {
 
     /// Starts the process; [`Node::ready`] waits for its first answer.
     pub fn start(&mut self) -> Result<()> {
-        let mut command = wrapped_node_command(&self.wrapper, &self.numax, &self.home);
+        let mut command = wrapped_node_command(&self.wrapper, &self.numax, self.verb, &self.home);
         command.args(&self.arguments).envs(self.environment.iter().map(|(name, value)| (name, value)));
         self.process = Some(Process::start(&mut command, Some(&self.log))?);
         Ok(())

@@ -9,14 +9,15 @@ use std::process::Command;
 
 /// The command `numax run`. `home` is its working folder and holds the user's data, so a run leaves nothing elsewhere.
 pub fn node_command(numax: &Path, home: &Path) -> Command {
-    wrapped_node_command(&[], numax, home)
+    wrapped_node_command(&[], numax, "run", home)
 }
 
 /// The same under another program, such as `valgrind`. `wrapper` is that program and its arguments, or empty.
-pub fn wrapped_node_command(wrapper: &[OsString], numax: &Path, home: &Path) -> Command {
+/// `verb` is `run` or `serve`.
+pub fn wrapped_node_command(wrapper: &[OsString], numax: &Path, verb: &str, home: &Path) -> Command {
     let mut words = wrapper.iter().map(OsString::as_os_str).chain([numax.as_os_str()]);
     let mut command = Command::new(words.next().unwrap_or_default());
-    command.args(words).arg("run").current_dir(home).env("XDG_DATA_HOME", home.join("user-data"));
+    command.args(words).arg(verb).current_dir(home).env("XDG_DATA_HOME", home.join("user-data"));
     command
 }
 

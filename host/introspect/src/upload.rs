@@ -66,4 +66,9 @@ pub struct Activation {
     /// Activate the version again without this flag to record it.
     #[serde(default)]
     pub provisional: bool,
+    /// Requests that the version must pass after its `init` and before it takes traffic. Each is `PATH`, `METHOD PATH`
+    /// or `METHOD PATH JSON`. Their writes are committed.
+    // An older node refuses the field, so it cannot ignore checks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub checks: Vec<String>,
 }

@@ -5,6 +5,7 @@
 
 use std::{
     fmt,
+    io::Write,
     path::{Path, PathBuf},
 };
 
@@ -58,6 +59,21 @@ impl NodeKey {
         let pair = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(IdentityError::crypto)?;
         files::write(&path, pair.serialize_pem().as_bytes(), true)?;
         Ok(Self::new(pair, path))
+    }
+
+    /// Makes a signing key in a new file that only its owner can read.
+    ///
+    /// # Errors
+    /// The file exists, or cannot be written.
+    pub fn create_file(path: &Path) -> Result<Self, IdentityError> {
+        let pair = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(IdentityError::crypto)?;
+        let file = numax_os::owner::private_file().write(true).create_new(true).open(path);
+        let mut file = file.map_err(|error| IdentityError::io("create", path, error))?;
+        if let Err(error) = file.write_all(pair.serialize_pem().as_bytes()).and_then(|()| file.sync_all()) {
+            let _ = std::fs::remove_file(path);
+            return Err(IdentityError::io("write", path, error));
+        }
+        Ok(Self::new(pair, path.to_owned()))
     }
 
     /// The key of a datastore, if it has one. Writes nothing.

@@ -16,7 +16,7 @@ use super::extract::check_length;
 pub const MAX_UPLOAD: usize = 128 << 20;
 
 /// Each static file costs an inode and a sync.
-const MAX_FILES: usize = 10_000;
+pub(super) const MAX_FILES: usize = 10_000;
 
 /// A module with its policy. At most 128 MiB in total.
 #[derive(Default, ToSchema)]
@@ -120,7 +120,7 @@ impl<S: Send + Sync> FromRequest<S> for ModuleForm {
     }
 }
 
-fn unreadable(error: MultipartError) -> Problem {
+pub(super) fn unreadable(error: MultipartError) -> Problem {
     match error.status() {
         StatusCode::PAYLOAD_TOO_LARGE => too_large(MAX_UPLOAD),
         _ => Problem::usage(format!("the form is incomplete or malformed: {}", error.body_text())),

@@ -2,7 +2,7 @@
 
 use axum::response::IntoResponse;
 use http::StatusCode;
-use numax_introspect::{Activation, ModuleFacts, Problem, UploadMode, Uploaded, text};
+use numax_introspect::{Activation, Check, ModuleFacts, Problem, UploadMode, Uploaded, text};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -96,7 +96,13 @@ pub(super) async fn activate_module(
     format: Format,
     JsonBody(activation): JsonBody<Activation>,
 ) -> ApiResult {
+    validate_checks(&activation.checks)?;
     respond(&format, &node.activate_module(name, activation).await?)
+}
+
+/// Refuses a malformed check before the new version's `init` runs.
+pub(super) fn validate_checks(checks: &[String]) -> Result<(), Problem> {
+    checks.iter().try_for_each(|check| check.parse::<Check>().map(drop)).map_err(Problem::usage)
 }
 
 /// Reload a module from its files on the node

@@ -45,29 +45,45 @@ impl Call {
     }
 
     pub(super) fn form(self, upload: &Upload) -> Result<Self, Problem> {
-        let (boundary, mut body) = (format!("{:032x}", rand::random::<u128>()), Vec::new());
-        let mut add = |name: &str, filename: &str, content: &[u8]| {
-            let head =
-                format!("--{boundary}\r\nContent-Disposition: form-data; name=\"{name}\"{filename}\r\n\r\n");
-            [head.as_bytes(), content, b"\r\n"].into_iter().for_each(|bytes| body.extend_from_slice(bytes));
-        };
-        add("component", "", &upload.component);
-        add("policy", "", &upload.policy);
-        upload.signature.iter().for_each(|signature| add("signature", "", signature));
-        upload.env.iter().for_each(|(name, value)| add("env", "", format!("{name}={value}").as_bytes()));
+        let mut form = Form::new();
+        form.add("component", "", &upload.component);
+        form.add("policy", "", &upload.policy);
+        upload.signature.iter().for_each(|signature| form.add("signature", "", signature));
+        upload.env.iter().for_each(|(name, value)| form.add("env", "", format!("{name}={value}").as_bytes()));
         for (path, content) in &upload.files {
             if path.contains(|letter: char| letter.is_control() || matches!(letter, '"' | '\\')) {
                 return Err(Problem::usage(format!(
                     "the static file {path:?} has a quote, backslash or control character in its name; rename it"
                 )));
             }
-            add("files", &format!("; filename=\"{path}\""), content);
+            form.add("files", &format!("; filename=\"{path}\""), content);
         }
+        Ok(self.multipart(form))
+    }
+
+    pub(super) fn multipart(self, Form { boundary, mut body }: Form) -> Self {
         body.extend_from_slice(format!("--{boundary}--\r\n").as_bytes());
-        Ok(Self {
-            content_type: format!("multipart/form-data; boundary={boundary}"),
-            body: body.into(),
-            ..self
-        })
+        Self { content_type: format!("multipart/form-data; boundary={boundary}"), body: body.into(), ..self }
+    }
+}
+
+/// The body of a `multipart/form-data` request.
+pub(super) struct Form {
+    boundary: String,
+    body: Vec<u8>,
+}
+
+impl Form {
+    pub(super) fn new() -> Self {
+        Self { boundary: format!("{:032x}", rand::random::<u128>()), body: Vec::new() }
+    }
+
+    /// `parameters` follow the name in the part's `Content-Disposition`.
+    pub(super) fn add(&mut self, name: &str, parameters: &str, content: &[u8]) {
+        let head = format!(
+            "--{}\r\nContent-Disposition: form-data; name=\"{name}\"{parameters}\r\n\r\n",
+            self.boundary
+        );
+        [head.as_bytes(), content, b"\r\n"].into_iter().for_each(|bytes| self.body.extend_from_slice(bytes));
     }
 }

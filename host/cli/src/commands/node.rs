@@ -24,12 +24,12 @@ pub(crate) struct NodeArgs {
 pub(crate) struct ModuleArgs {
     /// Module name, as listed by `numax modules`; `reload` also takes the module's .wasm file
     #[arg(value_name = "MODULE")]
-    module: String,
+    pub module: String,
     #[command(flatten)]
-    targets: TargetsArgs,
+    pub targets: TargetsArgs,
     /// Print JSON
     #[arg(long)]
-    json: bool,
+    pub json: bool,
 }
 
 #[derive(Clone, Copy, PartialEq)]

@@ -39,7 +39,7 @@ pub(super) struct Counters {
     calls: CallCounts,
     traps: [AtomicU64; TRAP_REASONS.len()],
     latency: Histogram,
-    pub(super) denials: AtomicU64,
+    denials: AtomicU64,
     commits: AtomicU64,
     handler_failures: AtomicU64,
     messages_dropped: AtomicU64,
@@ -145,7 +145,13 @@ impl ModuleGrant {
         counter.fetch_add(1, Ordering::Relaxed);
     }
 
+    pub(super) fn count_denial(&self) {
+        self.module.counters.denials.fetch_add(1, Ordering::Relaxed);
+        self.traffic.count_denial();
+    }
+
     pub(crate) fn answered(&self, status: u16, elapsed: Duration) {
+        self.traffic.count_response(status);
         self.module.counters.latency.record(elapsed);
         let class = usize::from(status / 100).checked_sub(1);
         if let Some(counter) = class.and_then(|class| self.module.counters.answers.get(class)) {

@@ -10,6 +10,7 @@ mod error;
 mod log;
 mod pace;
 mod storage;
+mod traffic;
 
 pub(crate) use all_rows::{AllRows, REST};
 pub use audit::AuditLog;
@@ -37,10 +38,10 @@ use numax_replica::Seldom;
 use pace::{Paces, SENT_BYTES_PER_SECOND, lookup_rate};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 use storage::Storage;
+use traffic::Traffic;
 
 /// Distinct denials that are logged for one module. A guest that asks for a thousand different keys it may not have
 /// must not fill the log.
@@ -77,6 +78,7 @@ pub struct ModuleGrant {
     /// Denials and warnings that are in the log.
     logged: Mutex<BTreeSet<String>>,
     audit: Option<Arc<AuditLog>>,
+    traffic: Traffic,
     module: Arc<Lasting>,
     /// Whose clock rates are measured on; none is the machine's.
     deterministic: Option<Arc<Deterministic>>,
@@ -135,6 +137,7 @@ impl ModuleGrant {
             bytes,
             logged: Mutex::default(),
             audit: None,
+            traffic: Traffic::default(),
             module: Arc::new(module),
             deterministic,
         }
@@ -292,7 +295,7 @@ impl ModuleGrant {
             );
             return denial::NO_LINE.to_owned();
         };
-        self.module.counters.denials.fetch_add(1, Ordering::Relaxed);
+        self.count_denial();
         let mut seen = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
         let is_full = seen.len() >= MAX_LOGGED_DENIALS
             || seen.iter().chain([&line]).map(String::len).sum::<usize>() > MAX_LOGGED_BYTES;
@@ -317,7 +320,7 @@ impl ModuleGrant {
 
     /// Notes a denial for which no exact policy line can be named, and logs it if it is new.
     pub(crate) fn refuse(&self, what: &'static str) {
-        self.module.counters.denials.fetch_add(1, Ordering::Relaxed);
+        self.count_denial();
         if self.is_new(what) {
             tracing::warn!(module = %self.name, "denied: the module {what}");
         }

@@ -8,6 +8,7 @@ mod admit;
 mod batch;
 mod blobs;
 mod body;
+mod check;
 mod config;
 mod failure;
 mod handler;

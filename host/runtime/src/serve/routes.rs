@@ -100,6 +100,7 @@ impl Routes {
     /// Adds a module, or puts it in the place of the one with its name. Requests that the old one has go on; if it could
     /// do more than this one, only for a while.
     pub(super) fn add(&self, module: &Module) -> Result<(), StartError> {
+        module.grant().begin_traffic();
         // So that the log names a missing line at the start; each request is refused by itself.
         let _ = module.grant().authorise(Capability::Serve, "", Cost::Free);
         let mut ending = Vec::new();

@@ -1,5 +1,6 @@
 //! `numax policy`.
 
+mod keygen;
 mod signing;
 
 use std::fs;
@@ -58,6 +59,9 @@ enum PolicyCommand {
         #[arg(long)]
         json: bool,
     },
+    /// Create a key that signs releases and policies, and print its id
+    #[command(after_help = "Example:\n  numax policy keygen release.key")]
+    Keygen(keygen::KeygenArgs),
     /// Sign a policy together with its component
     #[command(after_help = "Example:\n  numax policy sign app.wasm      writes app.policy.toml.sig")]
     Sign(signing::SignArgs),
@@ -74,6 +78,7 @@ pub(crate) fn run(args: &PolicyArgs) -> Result<(), Failure> {
         PolicyCommand::Init { module, grant_all, force, stdout } => init(module, *grant_all, *force, *stdout),
         PolicyCommand::Validate { files, json } => validate(files, *json),
         PolicyCommand::Diff { old, new, json } => diff(old, new, *json),
+        PolicyCommand::Keygen(args) => keygen::run(args),
         PolicyCommand::Sign(args) => signing::sign(args),
         PolicyCommand::Verify(args) => signing::verify(args),
         PolicyCommand::Schema => {
@@ -134,12 +139,6 @@ fn validate(files: &[PathBuf], as_json: bool) -> Result<(), Failure> {
         match Policy::load(file) {
             Ok(policy) => {
                 let grants = policy.grants();
-                if policy.wasi() == numax_policy::WasiVersion::P3 {
-                    eprintln!(
-                        "warning: {}: this numax cannot run a module with wasi = \"0.3\"; remove the line",
-                        file.display()
-                    );
-                }
                 for warning in policy.warnings() {
                     eprintln!("warning: {}: {warning}", file.display());
                 }

@@ -1,49 +1,27 @@
-//! `numax deploy`: stages a module on all nodes, switches them one at a time, and rolls back if one fails.
+//! Deploys node by node: stages a module on all nodes, switches them one at a time, and rolls back if one fails.
 
-use std::path::PathBuf;
-
-use clap::Args;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use numax_admin::{Client, ClientError};
 use numax_introspect::text::short_hash;
-use numax_introspect::{Activation, Upload, UploadMode, Uploaded};
-use numax_node::config::{LogFormat, ModuleConfig};
+use numax_introspect::views::ClusterFacts;
+use numax_introspect::{Activation, Check, Problem, Traffic, Upload, UploadMode, Uploaded};
+use numax_node::config::LogFormat;
 use serde_json::{Value, json};
 
-use super::run::modules::{absent, variables};
-use super::run::signals::Signals;
-use super::{print, print_json};
+use super::args::DeployArgs;
+use super::watch::Watch;
+use crate::commands::releases::rollout::POLL_INTERVAL;
+use crate::commands::run::signals::Signals;
+use crate::commands::{print, print_json};
 use crate::exit::Failure;
 use crate::progress::{note, with_ticks};
-use crate::target::{TargetsArgs, exit_code, reason, runtime};
+use crate::target::{exit_code, reason};
 
 /// Each upload in progress holds a copy of the module in memory.
 const PARALLEL_UPLOADS: usize = 8;
 
-#[derive(Debug, Args)]
-pub(crate) struct DeployArgs {
-    /// Component to deploy; the policy, signature and static files next to it are uploaded too
-    #[arg(value_name = "APP.wasm")]
-    module: PathBuf,
-    /// Module name [default: the file name without .wasm]
-    #[arg(long)]
-    name: Option<String>,
-    /// Policy file [default: the file next to the component]
-    #[arg(long, value_name = "FILE")]
-    policy: Option<PathBuf>,
-    /// Set an environment variable; those of the old version are not kept (repeatable)
-    #[arg(long, value_name = "NAME=VALUE")]
-    env: Vec<String>,
-    /// Check and compile on every node and show what would change, but switch nothing
-    #[arg(long)]
-    dry_run: bool,
-    #[command(flatten)]
-    targets: TargetsArgs,
-    /// Print the result for each node as JSON
-    #[arg(long)]
-    json: bool,
-}
+const INTERRUPTED: &str = "the deployment was interrupted";
 
 /// A node that has compiled the new version.
 struct Staged {
@@ -52,17 +30,10 @@ struct Staged {
     upload: Uploaded,
 }
 
-pub(crate) fn run(args: &DeployArgs) -> Result<(), Failure> {
-    if !args.module.exists() {
-        return Err(absent(&args.module));
-    }
-    let (name, policy, env) = (args.name.clone(), args.policy.clone(), variables(&args.env)?);
-    let module = ModuleConfig { name, policy, env, ..ModuleConfig::file(&args.module) };
-    let upload = crate::upload::read(&module)?;
-    let runtime = runtime()?;
-    let nodes = runtime.block_on(stage_all(args, &module.name(), &upload))?;
+pub(super) async fn deploy(args: &DeployArgs, name: &str, upload: &Upload) -> Result<(), Failure> {
+    let nodes = stage_all(args, name, upload).await?;
     if !args.dry_run {
-        runtime.block_on(switch_all(&nodes))?;
+        switch_all(args, &nodes).await?;
     }
     if args.json {
         print_json(&nodes.iter().map(Staged::json).collect());
@@ -93,6 +64,9 @@ async fn stage_all(args: &DeployArgs, name: &str, upload: &Upload) -> Result<Vec
         let staging = async {
             // Compiling has no timeout, so a quick request first finds a node that hangs or a wrong token.
             client.get("node", true).await?;
+            if !args.check.is_empty() || args.watch > Some(0) {
+                require_checks(&client).await?;
+            }
             client.upload(name, upload, mode).await
         };
         let upload =
@@ -114,12 +88,25 @@ async fn stage_all(args: &DeployArgs, name: &str, upload: &Upload) -> Result<Vec
     Ok(staged)
 }
 
-async fn switch_all(nodes: &[Staged]) -> Result<(), Failure> {
+/// An older node can neither run checks nor report a version's traffic. Such a node has no route for releases either.
+async fn require_checks(client: &Client) -> Result<(), ClientError> {
+    match client.releases(None).await {
+        Err(ClientError::Problem(problem)) if problem.status == 404 => Err(Problem::conflict(
+            "its numax is too old for --check and --watch; upgrade it, or leave them out",
+        )
+        .into()),
+        _ => Ok(()),
+    }
+}
+
+async fn switch_all(args: &DeployArgs, nodes: &[Staged]) -> Result<(), Failure> {
+    let mut watch =
+        Watch::new(args.watch, join_all(nodes.iter().map(Staged::traffic)).await.into_iter().flatten());
     let signals = Signals::take(LogFormat::Text)?;
     let mut touched = Vec::new();
     for (number, node) in (1..).zip(nodes) {
         let label = &node.label;
-        let switched = with_ticks(&format!("{label}: switching"), node.activate_new(true)).await;
+        let switched = with_ticks(&format!("{label}: switching"), node.activate_new(true, &args.check)).await;
         // After any other error the node may have switched all the same.
         if !matches!(switched, Err(ClientError::Connect(_))) {
             touched.push(node);
@@ -128,20 +115,41 @@ async fn switch_all(nodes: &[Staged]) -> Result<(), Failure> {
             Ok(status) => status,
             Err(error) => return Err(roll_back(&touched, format!("{label}: {}", reason(&error))).await),
         };
+        args.check.iter().for_each(|check| note(&format!("{label}: passed the check {check}")));
         let remark =
             if status["state"] == "stopped" { "; the module stays stopped until `numax start`" } else { "" };
         note(&format!("{label}: switched ({number}/{}){remark}", nodes.len()));
         if signals.stopped().now_or_never().is_some() {
-            return Err(roll_back(&touched, "the deployment was interrupted".to_owned()).await);
+            return Err(roll_back(&touched, INTERRUPTED.to_owned()).await);
         }
+    }
+    if let Err(cause) = watch_all(nodes, &mut watch, &signals).await {
+        return Err(roll_back(&touched, cause).await);
     }
     // Only now may the nodes refuse the old version's signature.
     for node in nodes {
-        if let Err(error) = node.activate_new(false).await {
+        if let Err(error) = node.activate_new(false, &[]).await {
             note(&format!("warning: {} switched, but did not confirm the version: {error}", node.label));
         }
     }
     Ok(())
+}
+
+/// The error is the reason for a rollback.
+async fn watch_all(nodes: &[Staged], watch: &mut Watch, signals: &Signals) -> Result<(), String> {
+    loop {
+        for (node, traffic) in nodes.iter().zip(join_all(nodes.iter().map(Staged::traffic)).await) {
+            traffic.into_iter().for_each(|traffic| watch.record(&node.label, traffic));
+        }
+        watch.alarm().map_or(Ok(()), Err)?;
+        if signals.stopped().now_or_never().is_some() {
+            return Err(INTERRUPTED.to_owned());
+        }
+        if watch.is_over() {
+            return Ok(());
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
 }
 
 async fn roll_back(nodes: &[&Staged], cause: String) -> Failure {
@@ -166,18 +174,32 @@ async fn roll_back(nodes: &[&Staged], cause: String) -> Failure {
 }
 
 impl Staged {
-    async fn activate_new(&self, provisional: bool) -> Result<Value, ClientError> {
+    /// The traffic of the active version. `None` if the node is unreachable or older, or does not have the module.
+    async fn traffic(&self) -> Option<Traffic> {
+        let cluster: ClusterFacts = self.client.fetch(&["cluster"], ()).await.ok()?;
+        let own = cluster.nodes.into_iter().find(|node| node.is_self)?;
+        Some(own.versions?.get(&self.upload.name)?.traffic)
+    }
+
+    async fn activate_new(&self, provisional: bool, checks: &[Check]) -> Result<Value, ClientError> {
         let version = self.upload.version.clone().unwrap_or_default();
-        self.client.activate(&self.upload.name, &Activation { version, provisional }).await
+        self.client
+            .activate(
+                &self.upload.name,
+                &Activation { version, provisional, checks: checks.iter().map(Check::text).collect() },
+            )
+            .await
     }
 
     /// Does nothing on a node that has not switched.
     async fn restore(&self) -> Result<(), ClientError> {
         let name = &self.upload.name;
         match self.upload.previous.clone() {
-            Some(version) => {
-                self.client.activate(name, &Activation { version, provisional: true }).await.map(drop)
-            }
+            Some(version) => self
+                .client
+                .activate(name, &Activation { version, provisional: true, checks: Vec::new() })
+                .await
+                .map(drop),
             None => self.client.remove_module(name).await,
         }
     }

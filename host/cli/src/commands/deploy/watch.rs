@@ -1,0 +1,118 @@
+//! Compares the traffic of a new version with that of the old one, in the first seconds after the switch.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use numax_introspect::Traffic;
+use numax_introspect::format::counted;
+
+use crate::progress::note;
+
+const DEFAULT_SECONDS: u64 = 5;
+
+/// This many failures beyond twice the old rate raise the alarm. One or two can be chance.
+const MARGIN: u128 = 3;
+
+/// The traffic of both versions, summed over the nodes.
+pub(super) struct Watch {
+    /// The value of `--watch`.
+    seconds: Option<u64>,
+    old: Traffic,
+    /// The last reading of each node that runs the new version.
+    new: BTreeMap<String, Traffic>,
+    began: Option<Instant>,
+}
+
+impl Watch {
+    pub(super) fn new(seconds: Option<u64>, old: impl Iterator<Item = Traffic>) -> Self {
+        Self { seconds, old: sum(old), new: BTreeMap::new(), began: None }
+    }
+
+    pub(super) fn record(&mut self, node: &str, traffic: Traffic) {
+        self.new.insert(node.to_owned(), traffic);
+    }
+
+    /// Says what has risen, if the new version must be rolled back.
+    pub(super) fn alarm(&self) -> Option<String> {
+        let (old, new) = (self.old, sum(self.new.values().copied()));
+        let has_risen = |count: fn(Traffic) -> u64| {
+            let expected = (2 * u128::from(count(old))).saturating_mul(new.responses.max(1).into());
+            u128::from(count(new)) >= (expected / u128::from(old.responses.max(1))).saturating_add(MARGIN)
+        };
+        let advice = match self.seconds {
+            Some(0) => return None,
+            _ if has_risen(|traffic| traffic.denials) => {
+                "denials rose; `numax logs` names the missing grants"
+            }
+            _ if has_risen(|traffic| traffic.errors) => "5xx responses rose; `numax logs` has the reasons",
+            _ => return None,
+        };
+        Some(format!(
+            "{advice}\n  new version: {}\n  old version: {}\nif that is intended, deploy with --watch 0",
+            describe(new),
+            describe(old)
+        ))
+    }
+
+    /// Whether the watch has ended. Its time runs from the first call, which comes when all nodes have switched.
+    pub(super) fn is_over(&mut self) -> bool {
+        let new = sum(self.new.values().copied());
+        let has_traffic = self.old.responses > 0 || new.responses > 0;
+        let seconds = self.seconds.unwrap_or(if has_traffic { DEFAULT_SECONDS } else { 0 });
+        if seconds == 0 {
+            return true;
+        }
+        let began = self.began.get_or_insert_with(|| {
+            note(&format!("watching the new version for {seconds} s"));
+            Instant::now()
+        });
+        let is_over = began.elapsed() >= Duration::from_secs(seconds);
+        if is_over {
+            note(&format!("the new version had {}", describe(new)));
+        }
+        is_over
+    }
+}
+
+fn sum(all: impl Iterator<Item = Traffic>) -> Traffic {
+    all.fold(Traffic::default(), |sum, one| Traffic {
+        responses: sum.responses.saturating_add(one.responses),
+        errors: sum.errors.saturating_add(one.errors),
+        denials: sum.denials.saturating_add(one.denials),
+    })
+}
+
+fn describe(Traffic { responses, errors, denials }: Traffic) -> String {
+    let (responses, denials) =
+        (counted(responses, "response", "responses"), counted(denials, "denial", "denials"));
+    format!("{responses}, {errors} with 5xx, and {denials}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_alarm_needs_three_failures_beyond_twice_the_old_rate() {
+        let traffic = |[responses, errors, denials]: [u64; 3]| Traffic { responses, errors, denials };
+        for (old, new, expected) in [
+            ([0, 0, 0], [2, 2, 2], None),
+            ([0, 0, 0], [0, 0, 3], Some("denials")),
+            ([9000, 0, 0], [5000, 3, 0], Some("5xx")),
+            ([1000, 10, 0], [100, 4, 0], None),
+            ([1000, 10, 0], [100, 5, 0], Some("5xx")),
+            ([1000, 900, 0], [100, 0, 3], Some("denials")),
+            ([1000, 0, 1000], [100, 0, 100], None),
+        ] {
+            let mut watch = Watch::new(None, [traffic(old)].into_iter());
+            watch.record("a", traffic(new));
+            assert_eq!(
+                watch.alarm().as_deref().and_then(|text| text.split(' ').next()),
+                expected,
+                "{old:?} {new:?}"
+            );
+            watch.seconds = Some(0);
+            assert_eq!(watch.alarm(), None);
+        }
+    }
+}
