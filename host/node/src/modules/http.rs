@@ -12,6 +12,7 @@ use tokio::sync::{Mutex, OwnedRwLockReadGuard, RwLock, SetOnce};
 
 use super::ModuleError;
 use super::last::Last;
+use super::trial::Trials;
 use crate::config::{ByteSize, ModuleConfig, NodeConfig};
 
 #[derive(Default)]
@@ -31,6 +32,8 @@ pub(super) struct Http {
     announcing: Arc<RwLock<()>>,
     /// Held while routes are read. Else each module starts a thread, the loads go round all of them, and each leaves pages of its heap.
     reading: Mutex<()>,
+    /// Versions that must be approved before they take traffic.
+    pub(super) trials: Trials,
 }
 
 /// The routes that a module last ran with, and those of its policy.

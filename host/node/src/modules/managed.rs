@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{MutexGuard, PoisonError};
 
+use numax_introspect::ReleaseProgress;
 use numax_runtime::Module;
-use tokio::sync::OwnedRwLockReadGuard;
+use tokio::sync::{OwnedRwLockReadGuard, oneshot};
 
-use super::{ModuleError, Modules, Status};
+use super::{Candidate, ModuleError, Modules, Status};
 use crate::config::ModuleConfig;
 
 #[derive(Default)]
@@ -17,6 +18,10 @@ pub(super) struct Managed {
     changing: BTreeSet<String>,
     /// Keeps configured modules from serving until the routes of stopped modules are reserved.
     startup: Option<OwnedRwLockReadGuard<()>>,
+    /// How far the node has followed the releases of each module.
+    releases: BTreeMap<String, ReleaseProgress>,
+    /// True until the node has looked for releases in up-to-date data.
+    are_releases_unread: bool,
 }
 
 /// Blocks other changes to a module until it is dropped.
@@ -71,6 +76,32 @@ impl Modules {
         self.managed().changing.contains(name)
     }
 
+    /// How far this node has followed the releases of each module that has one.
+    #[must_use]
+    pub fn release_progress(&self) -> BTreeMap<String, ReleaseProgress> {
+        self.managed().releases.clone()
+    }
+
+    /// Replaces a module's progress with a function of the old one. Other changes of it wait meanwhile.
+    pub(crate) fn update_release_progress(
+        &self,
+        name: &str,
+        update: impl FnOnce(Option<ReleaseProgress>) -> Option<ReleaseProgress>,
+    ) {
+        let releases = &mut self.managed().releases;
+        if let Some(progress) = update(releases.remove(name)) {
+            releases.insert(name.to_owned(), progress);
+        }
+    }
+
+    pub(crate) fn are_releases_unread(&self) -> bool {
+        self.managed().are_releases_unread
+    }
+
+    pub(crate) fn set_releases_unread(&self, are_unread: bool) {
+        self.managed().are_releases_unread = are_unread;
+    }
+
     /// The running and the stopped modules, by name.
     #[must_use]
     pub fn all(&self) -> BTreeMap<String, Status> {
@@ -101,6 +132,15 @@ impl Modules {
         let module = self.load(config).await?;
         self.0.http.claim(&module).await?;
         Ok(module)
+    }
+
+    /// Makes a stored version wait for an approval after its `init`, until [`Modules::end_trial`].
+    pub(crate) fn begin_trial(&self, version: &str) -> oneshot::Receiver<Candidate> {
+        self.0.http.trials.begin(version)
+    }
+
+    pub(crate) fn end_trial(&self, version: &str) {
+        self.0.http.trials.end(version);
     }
 
     /// Records the serial of an uploaded module's signature. Older signatures are refused from then on.

@@ -28,6 +28,14 @@ pub struct SignatureError {
     reason: Box<Reason>,
 }
 
+impl SignatureError {
+    /// Why the signature is refused, without its path.
+    #[must_use]
+    pub fn reason(&self) -> String {
+        self.reason.to_string()
+    }
+}
+
 #[derive(Debug, thiserror::Error)]
 enum Reason {
     #[error("it does not exist; create it with `numax policy sign`")]

@@ -1,17 +1,17 @@
-//! One change to one module: upload, activate, stop, start or remove.
+//! One change to one module: upload, release, activate, stop, start or remove.
 //!
 //! A version is recorded as active only after it has started, so a crash during a change brings back the old version.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
 use numax_introspect::{Activation, Problem, Upload, UploadMode, Uploaded};
 use numax_policy::Diff;
 use numax_runtime::Module;
 
-use super::store::{ModuleStore, Record, Version};
-use super::validate;
+use super::store::{FromRelease, ModuleStore, Record, Version};
+use super::{compare, validate};
 use crate::config::ModuleConfig;
 use crate::modules::{ChangeGuard, ModuleError, Modules, State, Status};
 use crate::problems::{self, blocking, unavailable};
@@ -19,12 +19,16 @@ use crate::problems::{self, blocking, unavailable};
 /// How long a compiled version may take to start. Without a limit, an `init` that hangs would block every later change.
 const START_TIMEOUT: Duration = Duration::from_secs(120);
 
+/// Stores a release in the replica.
+type Publish<'a> = BoxFuture<'a, Result<(), Problem>>;
+
 /// Exclusive access to a module, whether or not it exists yet.
 pub(crate) struct Change {
     modules: Modules,
     store: ModuleStore,
     /// Empty unless the module was uploaded.
     record: Record,
+    checks: Vec<String>,
     _guard: ChangeGuard,
 }
 
@@ -35,47 +39,98 @@ impl Change {
                 "another change to {name} is in progress; try again when it has finished"
             ))
         };
-        let _guard = modules.lock_for_change(name).await.ok_or_else(busy)?;
+        let guard = modules.lock_for_change(name).await.ok_or_else(busy)?;
+        Self::with_guard(modules, name, guard).await
+    }
+
+    /// Like [`Change::begin`], but waits for a change that is in progress.
+    pub(crate) async fn begin_when_free(modules: Modules, name: &str) -> Result<Self, Problem> {
+        let began = Instant::now();
+        while began.elapsed() < 2 * START_TIMEOUT {
+            if let Some(guard) = modules.lock_for_change(name).await {
+                return Self::with_guard(modules, name, guard).await;
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        Self::begin(modules, name).await
+    }
+
+    async fn with_guard(modules: Modules, name: &str, _guard: ChangeGuard) -> Result<Self, Problem> {
         modules.node().open().await.map_err(unavailable)?;
         let store = ModuleStore::new(modules.node().datastore(), name);
-        let mut change = Self { modules, store, record: Record::default(), _guard };
+        let mut change = Self { modules, store, record: Record::default(), checks: Vec::new(), _guard };
         if validate::is_module_name(name) && !change.is_configured() {
             change.record = change.on_disk(ModuleStore::record).await?;
         }
         Ok(change)
     }
 
+    /// Sets the requests that a new version must pass before it takes traffic.
+    pub(crate) fn set_checks(&mut self, checks: Vec<String>) {
+        self.checks = checks;
+    }
+
     pub(crate) async fn upload(&mut self, upload: Upload, mode: UploadMode) -> Result<Uploaded, Problem> {
+        if mode != UploadMode::DryRun {
+            self.refuse_released()?;
+        }
+        let (version, uploaded) = self.add(upload, None, mode).await?;
+        let installed = self.install(&version, mode).await;
+        self.prune().await?;
+        installed.map(|()| uploaded)
+    }
+
+    /// Switches to a release. `publish` runs after its `init` and its checks, and before it takes traffic.
+    ///
+    /// The serial of a signed policy is not recorded. The release number already prevents a replay, and a rollback must stay possible.
+    pub(crate) async fn release(
+        &mut self,
+        upload: Upload,
+        release: FromRelease,
+        mode: UploadMode,
+        publish: Option<Publish<'_>>,
+    ) -> Result<Uploaded, Problem> {
+        let (version, uploaded) = self.add(upload, Some(release), mode).await?;
+        let installed = async {
+            let _compiled = self.check(&version).await?;
+            if mode == UploadMode::Activate {
+                self.switch(&version, publish).await?;
+                self.delete_replaced_values().await;
+            }
+            Ok(uploaded)
+        }
+        .await;
+        self.prune().await?;
+        installed
+    }
+
+    /// Stores a version, and compares it with the active one.
+    async fn add(
+        &self,
+        upload: Upload,
+        release: Option<FromRelease>,
+        mode: UploadMode,
+    ) -> Result<(Version, Uploaded), Problem> {
         let policy = validate::upload(self.name(), &upload)?;
         self.refuse_configured()?;
         let previous = self.record.active.clone();
-        let (old_policy, old_env) = {
-            let id = previous.clone();
-            // A damaged version can be replaced too; it counts as empty.
-            let read = move |store: &ModuleStore| {
-                let old = store.version(&id?).ok()?.config;
-                Some((old.read_policy().ok()?, BTreeMap::from_iter(old.env)))
+        self.on_disk(move |store| {
+            let old = previous.as_ref().and_then(|id| store.version(id).ok()).map(|old| old.config);
+            let version = store.add(&upload, release)?;
+            let Diff { won: gained, lost, changed } = compare::versions(old, &version.config, &policy);
+            let uploaded = Uploaded {
+                name: store.name.clone(),
+                sha256: version.sha256.clone(),
+                version: (mode != UploadMode::DryRun).then(|| version.id.clone()),
+                previous,
+                gained,
+                lost,
+                changed,
+                module: None,
             };
-            self.on_disk(|store| Ok(read(store).unwrap_or_default())).await?
-        };
-        let Diff { won: gained, lost, mut changed } = Diff::between(&old_policy, &policy);
-        changed.extend(env_changes(&old_env, &upload.env));
-        let version = self.on_disk(move |store| store.add(&upload)).await?;
-        let installed = self.install(&version, mode).await;
-        self.prune().await?;
-        installed?;
-        let Version { id, sha256, .. } = version;
-        let version = (mode != UploadMode::DryRun).then_some(id);
-        Ok(Uploaded {
-            name: self.name().to_owned(),
-            sha256,
-            version,
-            previous,
-            gained,
-            lost,
-            changed,
-            module: None,
+            Ok((version, uploaded))
         })
+        .await
     }
 
     async fn install(&mut self, version: &Version, mode: UploadMode) -> Result<(), Problem> {
@@ -87,15 +142,16 @@ impl Change {
                 self.save(Record { staged: Some(version.id.clone()), ..self.record.clone() }).await
             }
             UploadMode::Activate => {
-                self.switch(version).await?;
+                self.switch(version, None).await?;
                 self.accept(version).await
             }
         }
     }
 
     pub(crate) async fn activate(&mut self, activation: Activation) -> Result<(), Problem> {
-        let Activation { version: id, provisional } = activation;
+        let Activation { version: id, provisional, .. } = activation;
         self.refuse_configured()?;
+        self.refuse_released()?;
         if self.record.versions().all(|known| known != id) {
             return Err(Problem::absent(format!(
                 "{} has no version {id:?}; a node keeps only the active, the previous and the last staged version",
@@ -105,8 +161,13 @@ impl Change {
         let version = self.on_disk(move |store| store.version(&id)).await?;
         if !self.runs(&version) {
             let _compiled = self.check(&version).await?;
-            self.switch(&version).await?;
+            self.switch(&version, None).await?;
             self.prune().await?;
+        } else if !self.checks.is_empty() {
+            return Err(Problem::conflict(format!(
+                "this version of {} is already active, so it cannot be checked before it takes traffic",
+                self.name()
+            )));
         }
         if provisional { Ok(()) } else { self.accept(&version).await }
     }
@@ -142,8 +203,17 @@ impl Change {
 
     pub(crate) async fn remove(&mut self) -> Result<(), Problem> {
         self.refuse_configured()?;
+        self.refuse_released()?;
         if self.record.versions().next().is_none() {
             return Err(self.unknown());
+        }
+        self.remove_uploaded().await
+    }
+
+    /// Removes all uploaded versions and releases, if there are any. A configured module stays.
+    pub(crate) async fn remove_uploaded(&mut self) -> Result<(), Problem> {
+        if self.record.versions().next().is_none() {
+            return Ok(());
         }
         self.save(Record::default()).await?;
         self.halt().await;
@@ -170,18 +240,24 @@ impl Change {
     }
 
     /// Makes a version the active one. A stopped module stays stopped.
-    async fn switch(&mut self, version: &Version) -> Result<(), Problem> {
+    async fn switch(&mut self, version: &Version, publish: Option<Publish<'_>>) -> Result<(), Problem> {
         let mut record = self.record.clone();
         record.staged.take_if(|staged| *staged == version.id);
         record.previous = record.active.replace(version.id.clone());
         if record.stopped {
+            if publish.is_some() || !self.checks.is_empty() {
+                return Err(Problem::conflict(format!(
+                    "{0} is stopped on this node, so a new version cannot be tried here; run `numax start {0}` first",
+                    self.name()
+                )));
+            }
             self.save(record).await?;
             let status = Status::stopped(version.config.clone(), Some(version.sha256.clone()));
             self.modules.set_stopped(self.name(), Some(status)).await;
             return Ok(());
         }
         let old = self.modules.status(self.name()).and_then(|status| status.config);
-        let started = self.run(version.config.clone()).await.map_err(|error| version.problem(error));
+        let started = self.run_on_trial(version, publish).await;
         // A stricter policy for the same code takes effect even if `init` fails, so the result alone does not decide.
         if started.is_err() && !self.runs(version) {
             return started;
@@ -201,6 +277,28 @@ impl Change {
             "switched version"
         );
         started
+    }
+
+    /// Starts a version. Between its `init` and its first request, the checks run and then `publish`.
+    async fn run_on_trial(&self, version: &Version, publish: Option<Publish<'_>>) -> Result<(), Problem> {
+        let candidate = self.modules.begin_trial(&version.id);
+        let start = async {
+            let started = self.run(version.config.clone()).await;
+            self.modules.end_trial(&version.id);
+            started.map_err(|error| version.problem(error))
+        };
+        // If the version does not start or stops waiting, `start` has the reason.
+        let judge = async {
+            let Ok(candidate) = candidate.await else { return Ok(()) };
+            self.modules.run_checks(&candidate.module, &self.checks).await?;
+            if let Some(publish) = publish.filter(|_| !candidate.is_withdrawn()) {
+                publish.await?;
+            }
+            candidate.approve();
+            Ok::<(), Problem>(())
+        };
+        let (started, judged) = tokio::join!(start, judge);
+        judged.and(started)
     }
 
     /// Starts the module or replaces the running version. A first start that fails is not retried.
@@ -228,7 +326,16 @@ impl Change {
     }
 
     async fn accept(&self, version: &Version) -> Result<(), Problem> {
-        self.modules.accept_signature(&version.config).await.map_err(|error| version.problem(error))
+        self.modules.accept_signature(&version.config).await.map_err(|error| version.problem(error))?;
+        self.delete_replaced_values().await;
+        Ok(())
+    }
+
+    /// The new version runs by now, so a failure does not fail the change.
+    async fn delete_replaced_values(&self) {
+        if let Err(error) = self.on_disk(ModuleStore::delete_replaced_values).await {
+            tracing::warn!(module = self.name(), %error, "the replaced values of variables stay on disk");
+        }
     }
 
     fn runs(&self, version: &Version) -> bool {
@@ -239,7 +346,7 @@ impl Change {
         self.status().is_ok_and(|status| status.config.is_some_and(|config| config.version.is_none()))
     }
 
-    fn refuse_configured(&self) -> Result<(), Problem> {
+    pub(crate) fn refuse_configured(&self) -> Result<(), Problem> {
         if self.is_configured() {
             return Err(Problem::conflict(format!(
                 "{} comes from the node's numax.toml or command line; change its files and reload it, or remove it there and restart the node",
@@ -247,6 +354,18 @@ impl Change {
             )));
         }
         Ok(())
+    }
+
+    /// The node would replace such a change with the release again.
+    fn refuse_released(&self) -> Result<(), Problem> {
+        match self.modules.release_progress().get(self.name()) {
+            Some(progress) if !progress.is_removal => Err(Problem::conflict(format!(
+                "{} follows release {} of the cluster; change it with --cluster, or remove it first with `numax undeploy --cluster`",
+                self.name(),
+                progress.wanted
+            ))),
+            _ => Ok(()),
+        }
     }
 
     fn name(&self) -> &str {
@@ -289,7 +408,7 @@ pub(crate) async fn load_command(modules: Modules, name: String, upload: Upload)
     validate::upload(&name, &upload)?;
     modules.wait_for_startup().await;
     let store = ModuleStore::for_command(modules.node().datastore(), &name);
-    let (version, store) = blocking(move || store.add(&upload).map(|version| (version, store))).await?;
+    let (version, store) = blocking(move || store.add(&upload, None).map(|version| (version, store))).await?;
     let load = async {
         let module = modules.load(&version.config).await?;
         if module.kind().command {
@@ -300,14 +419,4 @@ pub(crate) async fn load_command(modules: Modules, name: String, upload: Upload)
     let loaded = load.await.map_err(|error| version.problem(error));
     numax_tasks::spawn_blocking(move || store.discard(&version.id)).await.map_err(unavailable)?;
     loaded
-}
-
-/// Names the variables that differ. Their values are secret.
-fn env_changes(old: &BTreeMap<String, String>, new: &BTreeMap<String, String>) -> Vec<String> {
-    let describe = |name: &String| match (old.get(name), new.get(name)) {
-        (None, _) => Some(format!("env {name}: added")),
-        (_, None) => Some(format!("env {name}: removed")),
-        (old, new) => (old != new).then(|| format!("env {name}: new value")),
-    };
-    BTreeSet::from_iter(old.keys().chain(new.keys())).into_iter().filter_map(describe).collect()
 }

@@ -1,9 +1,12 @@
 //! Modules that are managed through the API: validated, stored in the datastore folder, started and stopped.
 
 mod change;
+mod compare;
 mod restore;
 mod store;
 mod validate;
 
 pub(crate) use change::{Change, load_command};
 pub use store::has_uploads;
+pub(crate) use store::{FromRelease, read_files};
+pub(crate) use validate::{is_module_name, module_name};

@@ -10,7 +10,7 @@ use crate::problems::{blocking, unavailable};
 
 impl Modules {
     /// Starts the modules that were uploaded before the last shutdown, and ends [`Modules::begin_startup`].
-    /// A module that fails is logged and retried, and does not affect the others.
+    /// A module that fails is logged and retried, and does not affect the others. From then on, the node follows releases.
     pub async fn start_uploaded(&self) {
         match self.stored().await {
             Ok(mut stored) => {
@@ -22,6 +22,7 @@ impl Modules {
             }
             Err(error) => tracing::error!("uploaded modules cannot be started: {error}"),
         }
+        self.follow_releases();
         self.end_startup();
     }
 

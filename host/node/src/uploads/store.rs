@@ -2,17 +2,18 @@
 //!
 //! ```text
 //! uploaded-modules/NAME/module.json            which version is active
-//! uploaded-modules/NAME/VERSION/version.json   hash and environment
+//! uploaded-modules/NAME/VERSION/version.json   hash, environment and release number
 //! uploaded-modules/NAME/VERSION/NAME.wasm      and its policy, signature and static files, as `numax build` lays them out
 //! ```
 //!
-//! A version never changes after it is written. Replacing `module.json` is the one step that switches versions on disk.
+//! The files of a version never change after they are written. Replacing `module.json` is the one step that switches versions on disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
+use bytes::Bytes;
 use numax_introspect::{Problem, Upload};
 use numax_os::owner::create_private_dir;
 use serde::{Deserialize, Serialize};
@@ -48,6 +49,20 @@ struct Manifest {
     id: String,
     sha256: String,
     env: BTreeMap<String, String>,
+    /// The variables whose values the node supplies.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    variables: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    release: Option<u64>,
+}
+
+/// What a release adds to an upload.
+#[derive(Clone)]
+pub(crate) struct FromRelease {
+    /// The id of the record. It is also the id of the version.
+    pub id: String,
+    pub number: u64,
+    pub variables: Vec<String>,
 }
 
 /// A stored version.
@@ -80,6 +95,15 @@ pub fn has_uploads(datastore: &Path) -> bool {
     ModuleStore::all(datastore).is_ok_and(|all| !all.is_empty())
 }
 
+/// The contents of a stored version's component, policy, signature and the named static files. It skips what it cannot read.
+pub(crate) fn read_files(datastore: &Path, name: &str, id: &str, static_files: &[&String]) -> Vec<Bytes> {
+    let Ok(Version { config, .. }) = ModuleStore::new(datastore, name).version(id) else { return Vec::new() };
+    let (policy, public) = (config.policy_path(), config.path.with_extension("public"));
+    let main = [numax_policy::signature::path_for(&policy), policy, config.path];
+    let paths = main.into_iter().chain(static_files.iter().map(|path| public.join(path)));
+    paths.filter_map(|path| Some(fs::read(path).ok()?.into())).collect()
+}
+
 impl ModuleStore {
     /// The name must have been validated before any file is accessed.
     pub(super) fn new(datastore: &Path, name: &str) -> Self {
@@ -106,15 +130,22 @@ impl ModuleStore {
         numax_os::files::sync_dir(&self.folder)
     }
 
-    pub(super) fn version(&self, id: &str) -> io::Result<Version> {
+    fn manifest(&self, id: &str) -> io::Result<Manifest> {
         let folder = self.folder.join(id);
         let manifest = state_file::read::<Manifest>(&folder.join(MANIFEST))?.filter(|it| it.id == id);
         let missing =
             || io::Error::other(format!("{} is incomplete; upload the module again", folder.display()));
-        let Manifest { id, sha256, env } = manifest.ok_or_else(missing)?;
+        manifest.ok_or_else(missing)
+    }
+
+    pub(super) fn version(&self, id: &str) -> io::Result<Version> {
+        let folder = self.folder.join(id);
+        let Manifest { id, sha256, env, variables, release } = self.manifest(id)?;
         let config = ModuleConfig {
             name: Some(self.name.clone()),
             env: env.into_iter().collect(),
+            variables,
+            release,
             version: Some(id.clone()),
             ..ModuleConfig::file(folder.join(format!("{}.wasm", self.name)))
         };
@@ -122,22 +153,26 @@ impl ModuleStore {
     }
 
     /// Writes a new version durably.
-    pub(super) fn add(&self, upload: &Upload) -> io::Result<Version> {
-        let id = format!("{:016x}", rand::random::<u64>());
-        self.write(&id, upload).map_err(|error| {
+    pub(super) fn add(&self, upload: &Upload, release: Option<FromRelease>) -> io::Result<Version> {
+        let (id, variables, release) = match release {
+            Some(FromRelease { id, number, variables }) => (id, variables, Some(number)),
+            None => (format!("{:016x}", rand::random::<u64>()), Vec::new(), None),
+        };
+        // An earlier attempt may have left files of this release.
+        self.discard(&id);
+        let (sha256, env) = (sha256(&upload.component), upload.env.clone());
+        self.write(&Manifest { id: id.clone(), sha256, env, variables, release }, upload).map_err(|error| {
             self.discard(&id);
             io::Error::other(format!("cannot store the upload in {}: {error}", self.folder.display()))
         })
     }
 
-    fn write(&self, id: &str, upload: &Upload) -> io::Result<Version> {
-        let folder = self.folder.join(id);
+    fn write(&self, manifest: &Manifest, upload: &Upload) -> io::Result<Version> {
+        let folder = self.folder.join(&manifest.id);
         create_private_dir(&folder)?;
         // The manifest comes first: it proves that numax wrote the folder and may delete it.
-        let manifest =
-            Manifest { id: id.to_owned(), sha256: sha256(&upload.component), env: upload.env.clone() };
-        state_file::write(&folder.join(MANIFEST), &manifest)?;
-        let version = self.version(id)?;
+        state_file::write(&folder.join(MANIFEST), manifest)?;
+        let version = self.version(&manifest.id)?;
         let (component, policy) = (&version.config.path, version.config.policy_path());
         // A policy that serves static files needs the folder, even if it is empty.
         create_private_dir(&component.with_extension("public"))?;
@@ -158,6 +193,27 @@ impl ModuleStore {
         }
         folders.into_iter().try_for_each(numax_os::files::sync_dir)?;
         Ok(version)
+    }
+
+    /// Deletes the values that the active version has replaced from the previous one. That version then has the active values.
+    /// The node supplies a variable that the active version has no value for.
+    pub(super) fn delete_replaced_values(&self) -> io::Result<()> {
+        let Record { active: Some(active), previous: Some(previous), .. } = self.record()? else {
+            return Ok(());
+        };
+        // A damaged version cannot be rewritten, and the next change deletes it.
+        let Ok(mut manifest) = self.manifest(&previous) else { return Ok(()) };
+        let (old, new) = (std::mem::take(&mut manifest.env), self.manifest(&active)?.env);
+        for name in old.keys() {
+            match new.get(name) {
+                Some(value) => manifest.env.extend([(name.clone(), value.clone())]),
+                None => manifest.variables.push(name.clone()),
+            }
+        }
+        if manifest.env == old {
+            return Ok(());
+        }
+        state_file::write(&self.folder.join(previous).join(MANIFEST), &manifest)
     }
 
     /// Deletes a version. A folder without a matching manifest is not ours, and stays.

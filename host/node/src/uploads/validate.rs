@@ -4,10 +4,19 @@ use numax_introspect::{Problem, Upload};
 use numax_policy::Policy;
 
 /// The name becomes part of file names, so it is short and portable.
-pub(super) fn is_module_name(name: &str) -> bool {
+pub(crate) fn is_module_name(name: &str) -> bool {
     name.len() <= 64
         && name.starts_with(|first: char| first.is_ascii_alphanumeric())
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
+}
+
+pub(crate) fn module_name(name: &str) -> Result<(), Problem> {
+    if is_module_name(name) {
+        return Ok(());
+    }
+    Err(Problem::invalid(format!(
+        "{name:?} is not a valid module name; use up to 64 letters, digits, `.`, `_` and `-`, starting with a letter or digit"
+    )))
 }
 
 fn is_relative_path(path: &str) -> bool {
@@ -22,11 +31,7 @@ pub(super) fn upload(name: &str, upload: &Upload) -> Result<Policy, Problem> {
 }
 
 fn check(name: &str, upload: &Upload) -> Result<Policy, String> {
-    if !is_module_name(name) {
-        return Err(format!(
-            "{name:?} is not a valid module name; use up to 64 letters, digits, `.`, `_` and `-`, starting with a letter or digit"
-        ));
-    }
+    module_name(name).map_err(|problem| problem.detail)?;
     for path in upload.files.keys() {
         if !is_relative_path(path) {
             return Err(format!(

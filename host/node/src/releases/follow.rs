@@ -1,0 +1,141 @@
+//! The task that brings one module to its current release, and retries until that succeeds.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use numax_introspect::{Problem, UploadMode};
+use numax_releases::{Catalog, Files, Hash, Release};
+use tokio::sync::watch;
+
+use super::known::{Known, reference};
+use super::repair::repair;
+use super::version::{Fetched, fetch};
+use crate::modules::Modules;
+use crate::problems::of_upload;
+use crate::uploads::Change;
+
+/// How often the task looks at the module's files and its retry time. It is also the first pause after a failure.
+const TICK: Duration = Duration::from_secs(1);
+
+/// The longest pause between attempts. An attempt writes the files to disk and runs `init`, so the pause doubles up to this.
+const MAX_PAUSE: Duration = Duration::from_secs(30);
+
+/// Why an attempt failed.
+enum Failure {
+    /// A variable is missing. That is cheap to test, so the pause does not grow.
+    Variable(Problem),
+    Other(Problem),
+}
+
+impl From<Problem> for Failure {
+    fn from(problem: Problem) -> Self {
+        Self::Other(problem)
+    }
+}
+
+/// Runs until the scanner ends.
+pub(super) async fn follow(modules: Modules, name: String, mut catalogs: watch::Receiver<Arc<Catalog>>) {
+    let mut pause = TICK;
+    while !modules.is_stopping() {
+        let catalog = catalogs.borrow_and_update().clone();
+        let before = Inputs::read(&modules, &name, &catalog, None).await;
+        let retry_after = match step(&modules, &name, &catalog).await {
+            Ok(()) => None,
+            Err(Failure::Variable(_)) => Some(TICK),
+            Err(Failure::Other(_)) => Some(pause),
+        };
+        let (ended, mut now) = (Instant::now(), before.clone());
+        while now.is_like(&before) && retry_after.is_none_or(|after| ended.elapsed() < after) {
+            if let Ok(Err(_)) = tokio::time::timeout(TICK, catalogs.changed()).await {
+                return;
+            }
+            let catalog = catalogs.borrow_and_update().clone();
+            now = Inputs::read(&modules, &name, &catalog, Some(&now)).await;
+        }
+        pause = if now.is_like(&before) { MAX_PAUSE.min(2 * pause) } else { TICK };
+    }
+}
+
+/// What the result of a step depends on in the replica. A change of it starts the next step at once.
+#[derive(Clone)]
+struct Inputs {
+    releases: Vec<Hash>,
+    keys: Vec<numax_crdt::NodeId>,
+    files: Option<Hash>,
+    has_current_data: bool,
+    moment: Option<numax_replica::Moment>,
+}
+
+impl Inputs {
+    async fn read(modules: &Modules, name: &str, catalog: &Catalog, earlier: Option<&Self>) -> Self {
+        let replica = modules.node().opened_replica();
+        let moment = replica.map(|replica| replica.reader().moment());
+        let files = match (earlier.filter(|earlier| earlier.moment == moment), replica) {
+            (Some(earlier), _) => earlier.files,
+            (None, Some(replica)) => Files::of(replica, name).fingerprint().await.ok(),
+            (None, None) => None,
+        };
+        let releases = catalog.ranking(name).all().iter().map(|release| release.id()).collect();
+        let keys = catalog.trust().keys.clone();
+        Self { releases, keys, files, has_current_data: modules.has_current_data(), moment }
+    }
+
+    fn is_like(&self, other: &Self) -> bool {
+        (&self.releases, &self.keys, self.files, self.has_current_data)
+            == (&other.releases, &other.keys, other.files, other.has_current_data)
+    }
+}
+
+/// Switches if that is needed, reports the result, and restores the release's rows if they are lost.
+async fn step(modules: &Modules, name: &str, catalog: &Catalog) -> Result<(), Failure> {
+    let known = Known::read(modules, catalog, name).await.inspect_err(|problem| {
+        // Without the accepted release, only the stored ones can be reported.
+        let stored = Known { ranking: catalog.ranking(name), accepted: None };
+        modules.report_release(name, &stored);
+        if let Some(release) = stored.ranking.current() {
+            modules.report_release_failure(release, problem);
+        }
+    })?;
+    modules.report_release(name, &known);
+    let Some(release) = known.ranking.current() else { return Ok(()) };
+    if !known.has_accepted(release) || !modules.has_followed(&known, release) {
+        if let Err(failure) = switch(modules, catalog, release).await {
+            let (Failure::Variable(problem) | Failure::Other(problem)) = &failure;
+            modules.report_release_failure(release, problem);
+            return Err(failure);
+        }
+        modules.report_release(name, &Known::read(modules, catalog, name).await?);
+    }
+    let repaired = repair(modules, catalog, release).await;
+    Ok(repaired
+        .inspect_err(|error| tracing::warn!(module = name, %error, "cannot restore a lost release"))?)
+}
+
+async fn switch(modules: &Modules, catalog: &Catalog, release: &Release) -> Result<(), Failure> {
+    let name = &release.statement().module;
+    let mut change = Change::begin_when_free(modules.clone(), name).await?;
+    // A later release may have arrived or been published meanwhile. The scanner then starts the next step.
+    let known = Known::read(modules, &modules.read_catalog(Some(catalog)).await?, name).await?;
+    if known.ranking.current().is_none_or(|current| current.id() != release.id()) {
+        return Ok(());
+    }
+    known.refuse_older(release)?;
+    if !known.has_accepted(release) {
+        modules.accept_release(release, false).await?;
+    }
+    if modules.running_release(name) == Some(reference(release)) || modules.has_followed(&known, release) {
+        return Ok(());
+    }
+    let Some(content) = release.content() else {
+        change.remove_uploaded().await?;
+        tracing::info!(module = name, release = %reference(release), "removed the module, as the release says");
+        return Ok(modules.accept_release(release, true).await?);
+    };
+    change.refuse_configured()?;
+    let variables = Vec::from_iter(content.variables.iter().cloned());
+    modules.check_variables(name, &variables).await.map_err(|error| Failure::Variable(of_upload(error)))?;
+    let Fetched { upload, source, .. } =
+        fetch(&modules.release_replica().await?, release, content, Vec::new()).await?;
+    change.release(upload, source, UploadMode::Activate, None).await?;
+    Ok(())
+}

@@ -1,0 +1,136 @@
+//! Publishes a release through this node, which is its canary.
+//!
+//! Everything happens in one request, so a client that dies leaves no staged state. Storing the record is the one step that decides.
+//! Before it, the release has taken no traffic and a restart forgets it. After it, every node switches, this one included.
+
+use numax_introspect::{Problem, Publication, UploadMode, Uploaded};
+use numax_releases::{Catalog, Record, Refusal, Release};
+
+use super::known::{Known, reference};
+use super::version::{Fetched, fetch};
+use crate::modules::Modules;
+use crate::problems::unavailable;
+use crate::uploads::{Change, module_name};
+
+impl Modules {
+    /// Verifies a record, starts its version, runs the checks, stores the record and switches. A removal is stored and then
+    /// carried out. The change completes even if the future is dropped.
+    ///
+    /// # Errors
+    /// The first step that fails. Nothing is published and the old version keeps running, unless the message says otherwise.
+    pub async fn publish_release(
+        &self,
+        module: String,
+        publication: Publication,
+        checks: Vec<String>,
+    ) -> Result<Uploaded, Problem> {
+        let modules = self.clone();
+        let work = async move { modules.publish_now(&module, publication, checks).await };
+        numax_tasks::spawn_with_result(work).await.map_err(unavailable)?
+    }
+
+    async fn publish_now(
+        &self,
+        name: &str,
+        publication: Publication,
+        checks: Vec<String>,
+    ) -> Result<Uploaded, Problem> {
+        let Publication { record, files, dry_run } = publication;
+        module_name(name)?;
+        let catalog = self.read_catalog(None).await?;
+        let release = verify(&catalog, name, &record)?;
+        if !self.node().is_caught_up() {
+            return Err(unavailable(
+                "the node is still fetching data from its peers; try again when it is ready",
+            ));
+        }
+        let mut change = Change::begin_when_free(self.clone(), name).await?;
+        change.refuse_configured()?;
+        change.set_checks(checks);
+        let catalog = self.read_catalog(Some(&catalog)).await?;
+        let (number, next) =
+            (release.statement().number, Known::read(self, &catalog, name).await?.next_number());
+        if number < next {
+            return Err(Problem::conflict(format!(
+                "release {number} of {name} is refused, because this node already knows release {}; \
+                 deploy again, or use `numax rollback` to return to an earlier version",
+                next - 1
+            )));
+        }
+        let (replica, mut is_published) = (self.release_replica().await?, false);
+        let store = |files| async {
+            let stored = numax_releases::publish(&replica, &release, files).await;
+            stored.map(drop).map_err(|error| unavailable(format!("cannot store the release: {error}")))
+        };
+        let result = match release.content() {
+            Some(content) => {
+                let Fetched { upload, source, files } = fetch(&replica, &release, content, files).await?;
+                let mode = if dry_run { UploadMode::DryRun } else { UploadMode::Activate };
+                let publish = async { store(files).await.inspect(|()| is_published = true) };
+                change.release(upload, source, mode, Some(Box::pin(publish))).await
+            }
+            None if dry_run => Ok(removed(name)),
+            None => {
+                store(Default::default()).await?;
+                is_published = true;
+                change.remove_uploaded().await.map(|()| removed(name))
+            }
+        };
+        if !is_published {
+            return result;
+        }
+        tracing::info!(module = name, release = %reference(&release), key = %release.key(), "published a release");
+        self.finish_publishing(&catalog, &release, result.is_ok()).await;
+        let uploaded = result.map_err(|error| {
+            unavailable(format!(
+                "release {number} of {name} is published, but this node has not switched yet: {error}"
+            ))
+        })?;
+        let module = change.status().ok().map(|status| self.facts(name.to_owned(), &status));
+        Ok(Uploaded { module, ..uploaded })
+    }
+
+    /// Failures are only logged: the module's follower accepts the release too, and the next release prunes again.
+    async fn finish_publishing(&self, catalog: &Catalog, release: &Release, has_switched: bool) {
+        let name = &release.statement().module;
+        let finish = async {
+            self.accept_release(release, has_switched && release.content().is_none()).await?;
+            let catalog = self.read_catalog(Some(catalog)).await?;
+            self.report_release(name, &Known::read(self, &catalog, name).await?);
+            numax_releases::prune(&self.release_replica().await?, &catalog, name).await.map_err(unavailable)
+        };
+        if let Err(error) = finish.await {
+            tracing::warn!(module = name, %error, "old releases were not deleted");
+        }
+    }
+}
+
+fn verify(catalog: &Catalog, name: &str, record: &[u8]) -> Result<Release, Problem> {
+    let refused = |refusal: Refusal| {
+        // The log must show attempts with a forged or an untrusted signature.
+        tracing::warn!(module = name, %refusal, "refused a release");
+        let status =
+            if matches!(refusal, Refusal::Malformed(_) | Refusal::LaterFormat(_)) { 422 } else { 403 };
+        Problem { status, detail: format!("the release of {name} is refused: {refusal}") }
+    };
+    let release = Record::parse(record).and_then(|record| catalog.trust().verify(record)).map_err(refused)?;
+    match &release.statement().module {
+        signed if signed == name => Ok(release),
+        signed => {
+            Err(Problem::invalid(format!("the release is signed for the module {signed:?}, not for {name}")))
+        }
+    }
+}
+
+fn removed(name: &str) -> Uploaded {
+    Uploaded {
+        name: name.to_owned(),
+        sha256: String::new(),
+        version: None,
+        previous: None,
+        gained: Vec::new(),
+        lost: Vec::new(),
+        changed: Vec::new(),
+        module: None,
+    }
+}

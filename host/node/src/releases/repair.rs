@@ -1,0 +1,46 @@
+//! Stores the current release again if the replica has lost its record or its files.
+//!
+//! One node can delete an old file while another publishes a release that needs it. A member can also delete or overwrite any row.
+//! Each node that runs the release has its files on disk, and puts them back.
+
+use std::collections::BTreeMap;
+
+use numax_introspect::Problem;
+use numax_releases::{Catalog, Content, Files, Hash, Release};
+
+use super::known::reference;
+use crate::modules::Modules;
+use crate::problems::unavailable;
+use crate::uploads::read_files;
+
+pub(super) async fn repair(modules: &Modules, earlier: &Catalog, release: &Release) -> Result<(), Problem> {
+    if !modules.has_current_data() {
+        return Ok(());
+    }
+    let (name, replica) = (&release.statement().module, modules.release_replica().await?);
+    let record_file = Hash::of(release.text().as_bytes());
+    let mut needed = release.content().map(Content::hashes).unwrap_or_default();
+    needed.insert(record_file);
+    let missing = Files::of(&replica, name).missing(needed).await.map_err(unavailable)?;
+    // Read after the files: a release that later ones have pruned must stay deleted.
+    let stored = modules.read_catalog(Some(earlier)).await?.ranking(name).current().map(|it| it.rank());
+    let is_listed = stored == Some(release.rank());
+    if stored > Some(release.rank()) || is_listed && missing.is_empty() {
+        return Ok(());
+    }
+    let is_record_intact = is_listed && !missing.contains(&record_file);
+    let (datastore, owned) = (modules.node().datastore().to_owned(), release.clone());
+    let read = move || {
+        let statics = Vec::from_iter(owned.content().iter().flat_map(|content| content.files.keys()));
+        let files = read_files(&datastore, &owned.statement().module, &owned.id().to_string(), &statics);
+        let files = files.into_iter().map(|bytes| (Hash::of(&bytes), bytes));
+        BTreeMap::from_iter(files.filter(|(hash, _)| missing.contains(hash)))
+    };
+    let files = numax_tasks::spawn_blocking(read).await.map_err(unavailable)?;
+    if is_record_intact && files.is_empty() {
+        return Ok(());
+    }
+    let files = numax_releases::publish(&replica, release, files).await.map_err(unavailable)?;
+    tracing::warn!(module = name, release = %reference(release), files, "stored lost parts of a release again");
+    Ok(())
+}

@@ -1,0 +1,111 @@
+//! Notices new records, and starts a follower for each module that has a release.
+//!
+//! The task polls. Change notices would wake it for every batch, and they do not list the changes of a state transfer.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use numax_introspect::Problem;
+use numax_releases::Catalog;
+use numax_replica::Moment;
+use tokio::sync::watch;
+
+use super::follow::follow;
+use super::known::Known;
+use crate::modules::Modules;
+
+/// The pause between two looks. A look reads nothing unless a batch was applied.
+const INTERVAL: Duration = Duration::from_millis(200);
+
+/// The pause while the node's readiness waits for the first look.
+const FIRST_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The pause on a node without trusted keys, which only logs the records that it ignores.
+const IDLE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Ignored records that one look logs. Any member can write any number of them.
+const MAX_LOGGED: usize = 10;
+
+struct Scanner {
+    modules: Modules,
+    catalog: Option<watch::Sender<Arc<Catalog>>>,
+    /// The state of the datastore before the last look.
+    moment: Option<Moment>,
+    followed: BTreeSet<String>,
+}
+
+impl Modules {
+    /// Follows the releases of the cluster until the modules are shut down.
+    pub(crate) fn follow_releases(&self) {
+        self.set_releases_unread(!self.trusted_keys().is_empty());
+        let scanner =
+            Scanner { modules: self.clone(), catalog: None, moment: None, followed: BTreeSet::new() };
+        numax_tasks::spawn(scanner.run());
+    }
+
+    /// Whether the node has what its peers had when it started.
+    pub(super) fn has_current_data(&self) -> bool {
+        self.node().is_caught_up() && !self.node().is_behind_after_restart()
+    }
+}
+
+impl Scanner {
+    async fn run(mut self) {
+        let mut last_error = None;
+        while !self.modules.is_stopping() {
+            let is_current = self.modules.has_current_data();
+            // An empty node would otherwise run each release of the history in turn.
+            if self.modules.node().is_caught_up() {
+                let error = self.look().await.err();
+                if let Some(error) = error.as_ref().filter(|_| error != last_error) {
+                    tracing::warn!(%error, "cannot read the releases; the node keeps trying");
+                }
+                last_error = error;
+            }
+            if is_current {
+                self.modules.set_releases_unread(false);
+            }
+            let pause = match self.modules.trusted_keys().is_empty() {
+                true => IDLE_INTERVAL,
+                false if self.modules.are_releases_unread() => FIRST_INTERVAL,
+                false => INTERVAL,
+            };
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    async fn look(&mut self) -> Result<(), Problem> {
+        let moment = Some(self.modules.release_replica().await?.reader().moment());
+        let earlier = self.catalog.as_ref().map(|sender| sender.borrow().clone());
+        let has_same_keys = earlier.as_ref().is_some_and(|it| it.trust().keys == self.modules.trusted_keys());
+        if has_same_keys && moment == self.moment {
+            return Ok(());
+        }
+        let catalog = Arc::new(self.modules.read_catalog(earlier.as_deref()).await?);
+        self.moment = moment;
+        if earlier.as_ref() == Some(&catalog) {
+            return Ok(());
+        }
+        log_ignored(&catalog, earlier.as_deref());
+        let sender = self.catalog.get_or_insert_with(|| watch::Sender::new(catalog.clone()));
+        sender.send_replace(catalog.clone());
+        for name in self.modules.released_modules(&catalog).await {
+            // The follower may be busy with an earlier release, and readiness must not wait for it. It reports errors.
+            if let Ok(known) = Known::read(&self.modules, &catalog, &name).await {
+                self.modules.report_release(&name, &known);
+            }
+            if self.followed.insert(name.clone()) {
+                numax_tasks::spawn(follow(self.modules.clone(), name, sender.subscribe()));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn log_ignored(catalog: &Catalog, earlier: Option<&Catalog>) {
+    let logged = BTreeSet::from_iter(earlier.into_iter().flat_map(Catalog::ignored));
+    for (_, why) in catalog.ignored().filter(|it| !logged.contains(it)).take(MAX_LOGGED) {
+        tracing::warn!("{why}");
+    }
+}

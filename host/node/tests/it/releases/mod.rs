@@ -1,0 +1,6 @@
+//! Releases on real nodes. The test signs records as the command line does.
+
+mod cluster;
+mod refusals;
+mod site;
+mod values;
