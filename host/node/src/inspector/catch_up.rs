@@ -1,14 +1,17 @@
-//! Catches up with every node that is not retired. Clean-up needs this before it can know that an upload was never published.
+//! Catches up with every node that is not retired. Clean-up needs this before it can know that an upload was never published,
+//! and an undo before it decides that an entry is unchanged.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use numax_crdt::{Dot, NodeId};
 use numax_store_tools::names::{dot, parse_dot};
 use tokio::time::{sleep, timeout};
 
 use super::calls::Request;
-use super::{Inspector, REPORT_TIMEOUT};
+use super::report::Report;
+use super::{Inspector, REPORT_TIMEOUT, UNKNOWN_REQUEST};
 
 /// How long the batches of one peer are awaited.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(60);
@@ -19,6 +22,33 @@ impl Inspector {
     ///
     /// The nodes are those that membership has ever reported, and all that have written a batch. The error names one that failed.
     pub(crate) async fn catch_up_with_all(&self) -> Result<(), String> {
+        for (node, addresses) in self.other_nodes() {
+            self.catch_up_with(node, &addresses)
+                .await
+                .map_err(|reason| format!("node {}: {reason}", self.name_of(node)))?;
+        }
+        Ok(())
+    }
+
+    /// Like [`catch_up_with_all`](Self::catch_up_with_all), but asks all nodes at once. Returns the name of each node that failed,
+    /// and the reason.
+    pub(crate) async fn catch_up_with_reachable(&self) -> Vec<(String, String)> {
+        let attempts = self.other_nodes().into_iter().map(|(node, addresses)| async move {
+            let result = match self.catch_up_with(node, &addresses).await {
+                Err(reason) if reason == UNKNOWN_REQUEST => self.catch_up_by_counts(node).await,
+                result => result,
+            };
+            result.err().map(|reason| (self.name_of(node), reason))
+        });
+        join_all(attempts).await.into_iter().flatten().collect()
+    }
+
+    fn name_of(&self, node: NodeId) -> String {
+        self.names().with_former(Some(&self.node.known_nodes)).of(node)
+    }
+
+    /// The nodes to catch up with, and their addresses.
+    fn other_nodes(&self) -> BTreeMap<NodeId, Vec<String>> {
         let known = self.node.known_nodes.all();
         let mut nodes: BTreeMap<NodeId, Vec<String>> =
             known.into_iter().map(|(node, entry)| (node, entry.addresses)).collect();
@@ -26,12 +56,7 @@ impl Inspector {
             nodes.entry(origin.node).or_default();
         }
         nodes.retain(|node, _| *node != self.node.replica.node() && !self.is_retired(*node));
-        for (node, addresses) in nodes {
-            self.catch_up_with(node, &addresses).await.map_err(|reason| {
-                format!("node {}: {reason}", self.names().with_former(Some(&self.node.known_nodes)).of(node))
-            })?;
-        }
-        Ok(())
+        nodes
     }
 
     pub(crate) fn is_retired(&self, node: NodeId) -> bool {
@@ -46,12 +71,17 @@ impl Inspector {
         let heads: Option<Vec<Dot>> = heads.iter().map(|text| parse_dot(text)).collect();
         let (heads, reader) =
             (heads.ok_or("it sent a batch id that is not valid")?, self.node.replica.reader());
-        let fetched = async {
-            while !heads.iter().all(|head| reader.has(*head)) {
-                sleep(POLL_INTERVAL).await;
-            }
-        };
-        timeout(FETCH_TIMEOUT, fetched).await.map_err(|_| "its writes have not arrived yet".to_owned())
+        fetched(|| heads.iter().all(|head| reader.has(*head))).await
+    }
+
+    /// An older node does not send its heads, but its report counts the batches that it has of each node.
+    async fn catch_up_by_counts(&self, node: NodeId) -> Result<(), String> {
+        let theirs = self.calls.call::<Report>(node, Request::Report, REPORT_TIMEOUT).await?.vector;
+        fetched(|| {
+            let ours = Report::local(Some(&self.node.replica), &self.node.history).vector;
+            theirs.iter().all(|(writer, batches)| ours.get(writer).unwrap_or(&0) >= batches)
+        })
+        .await
     }
 
     /// The reply to [`Request::Heads`].
@@ -59,4 +89,14 @@ impl Inspector {
         let heads = self.node.replica.heads().await.ok_or("it is shutting down")?;
         Ok(heads.iter().map(|(origin, seq)| dot(&Dot { origin: *origin, seq })).collect())
     }
+}
+
+/// Waits until a peer's batches are here.
+async fn fetched(has_all: impl Fn() -> bool) -> Result<(), String> {
+    let waiting = async {
+        while !has_all() {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    timeout(FETCH_TIMEOUT, waiting).await.map_err(|_| "its writes have not arrived yet".to_owned())
 }

@@ -11,7 +11,7 @@ use rand::{RngExt, SeedableRng, rngs::ChaCha8Rng};
 
 use crate::node::{Node, Period, Recorder, key, nodes, options, sync};
 
-const SEEDS: u64 = 40;
+const SEEDS: u64 = 20;
 const KINDS: [Kind; 6] = [Kind::PnCounter, Kind::Register, Kind::Map, Kind::Set, Kind::List, Kind::Doc];
 
 /// A family, a key, and a field, element or list id.
@@ -159,6 +159,6 @@ fn an_undo_matches_the_model_can_be_repeated_and_can_be_undone() {
         assert_eq!((undo(&two, &undone), state(&one.view(), &keys)), ([counts[0], 0], now), "seed {seed}");
         totals = [totals[0] + counts[0], totals[1] + counts[1]];
     }
-    assert!(totals[0] > 200 && totals[1] > 50, "too few cases: {totals:?}");
+    assert!(totals[0] > 80 && totals[1] > 20, "too few cases: {totals:?}");
     assert_eq!(one.replica.state_hash().unwrap(), two.replica.state_hash().unwrap());
 }

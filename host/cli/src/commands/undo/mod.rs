@@ -1,0 +1,165 @@
+//! `numax undo`.
+
+mod json;
+mod text;
+
+use std::io::Write;
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use numax_introspect::format::{counted, printable};
+use numax_introspect::{UndoEvent, UndoRequest};
+
+use crate::exit::{Failure, USAGE};
+use crate::progress::note;
+use crate::target::{TargetArgs, new_route_failure};
+
+/// The pause between two lines of progress.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
+
+#[derive(Debug, Args)]
+pub(crate) struct UndoArgs {
+    /// The first moment of the period: RFC 3339, or a form such as "10m ago"
+    #[arg(long, value_name = "TIME")]
+    from: String,
+    /// The last moment of the period [default: now]
+    #[arg(long, value_name = "TIME")]
+    to: Option<String>,
+    /// Only keys that start with this; it must not be empty
+    #[arg(long, value_name = "PREFIX")]
+    prefix: String,
+    /// Write the changes, instead of previewing them
+    #[arg(long)]
+    yes: bool,
+    /// Take counters back even if a node cannot be reached; they count twice if that node has run the same undo
+    #[arg(long)]
+    ignore_unreachable: bool,
+    #[command(flatten)]
+    target: TargetArgs,
+    /// Print JSON, with every entry
+    #[arg(long)]
+    json: bool,
+}
+
+/// What the node has reported, apart from the entries.
+#[derive(Default)]
+struct Facts {
+    /// The period in RFC 3339.
+    period: Option<(String, String)>,
+    /// The names of the nodes that could not be reached.
+    unreachable: Vec<String>,
+    notes: Vec<String>,
+}
+
+pub(crate) fn run(args: &UndoArgs) -> Result<(), Failure> {
+    let request = UndoRequest {
+        from: args.from.clone(),
+        to: args.to.clone(),
+        prefix: args.prefix.clone(),
+        write: args.yes,
+        ignore_unreachable: args.ignore_unreachable,
+    };
+    let (mut facts, mut last_progress) = (Facts::default(), None::<Instant>);
+    let (mut json, mut text) = (json::Output::default(), text::Output::new(args.yes));
+    let show = |event| match event {
+        UndoEvent::Started { from, to } => {
+            let verb = if args.yes { "undoing" } else { "preview of undoing" };
+            say(&format!("{verb} the changes under {} from {from} to {to}", args.prefix));
+            facts.period = Some((from, to));
+        }
+        UndoEvent::Progress { activity } => {
+            if last_progress.is_none_or(|last| last.elapsed() >= PROGRESS_INTERVAL) {
+                last_progress = Some(Instant::now());
+                note(&printable(&activity));
+            }
+        }
+        UndoEvent::Note { text } => {
+            say(&format!("note: {text}"));
+            facts.notes.push(text);
+        }
+        UndoEvent::Unreachable { node, reason } => {
+            say(&format!("warning: cannot catch up with node {node}: {reason}"));
+            facts.unreachable.push(node);
+        }
+        UndoEvent::Entry(entry) if args.json => json.entry(&entry),
+        UndoEvent::Entry(entry) => text.entry(&entry),
+        UndoEvent::Finished(_) | UndoEvent::Failed { .. } => {}
+    };
+    let result = args.target.connect()?.block_on(async |client| client.undo(&request, show).await);
+    let result = result.map_err(new_route_failure);
+    let Some((from, to)) = &facts.period else { return result.map(drop) };
+    if args.json {
+        json.finish(args, &facts, result.as_ref())?;
+    }
+    let summary = result.inspect_err(|failure| {
+        if args.yes && failure.code() != USAGE {
+            say(&format!(
+                "restored entries stay restored; to continue, run: {}",
+                args.command(from, to, true)
+            ));
+        }
+    })?;
+    if !args.json {
+        text.finish(&summary);
+    }
+    if !facts.unreachable.is_empty() {
+        say(
+            "changes that only an unreachable node has are not undone; run the same undo again when it is back",
+        );
+    }
+    if let (Some(from), Some(to)) = (&summary.written_from, &summary.written_to) {
+        say(&format!("to take this undo back: {}", args.command(from, to, false)));
+    } else if !args.yes && summary.restored > 0 {
+        say(&format!("nothing was written; to write this, run: {}", args.command(from, to, true)));
+    }
+    if args.yes && summary.not_restored > 0 {
+        let entries = counted(summary.not_restored, "entry", "entries");
+        return Err(Failure::failed(format!("{entries} could not be restored; the list gives the reasons")));
+    }
+    Ok(())
+}
+
+/// Prints a line on stderr. A closed pipe must not end the undo.
+fn say(line: &str) {
+    let _ = writeln!(std::io::stderr(), "{}", printable(line));
+}
+
+impl UndoArgs {
+    /// The same command for another period. A time such as "10m ago" would mean another moment when it is run again.
+    fn command(&self, from: &str, to: &str, yes: bool) -> String {
+        let mut words = vec![format!("numax undo --from {from} --to {to}")];
+        // A separate value that starts with a dash would be read as a flag.
+        words.push(format!(
+            "--prefix{}{}",
+            if self.prefix.starts_with('-') { "=" } else { " " },
+            quoted(&self.prefix)
+        ));
+        words.extend(target_flags().iter().map(|word| quoted(word)));
+        words.extend(self.ignore_unreachable.then(|| "--ignore-unreachable".to_owned()));
+        words.extend(yes.then(|| "--yes".to_owned()));
+        words.join(" ")
+    }
+}
+
+/// The arguments after `undo` that are not its own. They name the node.
+fn target_flags() -> Vec<String> {
+    let all = std::env::args_os().map(|word| word.to_string_lossy().into_owned());
+    let (mut words, mut kept) = (all.skip_while(|word| word != "undo").skip(1), Vec::new());
+    while let Some(word) = words.next() {
+        match word.split_once('=').map_or((word.as_str(), false), |(flag, _)| (flag, true)) {
+            ("--from" | "--to" | "--prefix", false) => _ = words.next(),
+            ("--from" | "--to" | "--prefix" | "--yes" | "--json" | "--ignore-unreachable", _) => {}
+            _ => kept.push(word),
+        }
+    }
+    kept
+}
+
+/// A word as a shell reads it.
+fn quoted(word: &str) -> String {
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./:=@,+".contains(letter);
+    match !word.is_empty() && word.chars().all(is_plain) {
+        true => word.to_owned(),
+        false => format!("'{}'", word.replace('\'', r"'\''")),
+    }
+}

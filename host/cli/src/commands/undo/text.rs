@@ -1,0 +1,65 @@
+//! The output of `numax undo` for people.
+
+use numax_introspect::format::{clip, count, counted, printable};
+use numax_introspect::{UndoEntry, UndoOutcome, UndoSummary};
+
+use crate::commands::print;
+
+/// The number of restored entries that are listed. Those that are left alone are all listed, because they may need attention.
+const LISTED: u64 = 20;
+
+/// Characters of a value in a line.
+const VALUE_CHARS: usize = 48;
+
+pub(super) struct Output {
+    writes: bool,
+    restored: u64,
+}
+
+impl Output {
+    pub(super) fn new(writes: bool) -> Self {
+        Self { writes, restored: 0 }
+    }
+
+    pub(super) fn entry(&mut self, entry: &UndoEntry) {
+        let value = |value: &Option<String>| {
+            value
+                .as_ref()
+                .map_or_else(|| "absent".to_owned(), |value| format!("\"{}\"", clip(value, VALUE_CHARS)))
+        };
+        let (current, earlier) = (value(&entry.current), value(&entry.earlier));
+        let (label, detail) = match entry.outcome {
+            UndoOutcome::AlreadyRestored => return,
+            UndoOutcome::Restored => {
+                self.restored += 1;
+                if self.restored > LISTED {
+                    return;
+                }
+                (if self.writes { "restored" } else { "restore" }, format!("{current} -> {earlier}"))
+            }
+            UndoOutcome::ChangedAgain => ("changed again", format!("stays {current}, was {earlier}")),
+            UndoOutcome::NotRestored => ("not restored", entry.reason.clone().unwrap_or_default()),
+        };
+        let part = entry.entry.as_ref().map(|part| format!(" [{part}]")).unwrap_or_default();
+        print(&printable(&format!("{label:<13}  {} {}{part}  {detail}", entry.family, entry.key)));
+    }
+
+    pub(super) fn finish(&self, summary: &UndoSummary) {
+        let UndoSummary { restored, already_restored, changed_again, not_restored, .. } = *summary;
+        if restored > LISTED {
+            print(&format!("… and {} more; --json lists all", count(restored - LISTED)));
+        }
+        let others = [
+            (already_restored, "already restored"),
+            (changed_again, "changed again and left alone"),
+            (not_restored, "cannot be restored"),
+        ];
+        let others = others.iter().filter(|(number, _)| *number > 0);
+        let others: String = others.map(|(number, what)| format!("; {} {what}", count(*number))).collect();
+        if restored == 0 && others.is_empty() {
+            return print("nothing to undo: every entry under the prefix ended the period as it began");
+        }
+        let verb = if self.writes { "restored" } else { "would restore" };
+        print(&format!("{verb} {}{others}", counted(restored, "entry", "entries")));
+    }
+}
