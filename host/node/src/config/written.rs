@@ -114,6 +114,9 @@ fn module(out: &mut String, module: &ModuleConfig, secrets: bool) {
     if let Some(percent) = module.guarantee_percent {
         let _ = writeln!(out, "guarantee_percent = {percent}");
     }
+    if !module.variables.is_empty() {
+        let _ = writeln!(out, "variables = {}", Value::from(module.variables.as_slice()));
+    }
     for (name, value) in &module.env {
         let _ = match secrets {
             true => writeln!(out, "env.{} = {}", quote(name), quote(value)),

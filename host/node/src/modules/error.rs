@@ -15,6 +15,9 @@ pub enum ModuleError {
     /// The signature of its policy.
     #[error(transparent)]
     Signature(#[from] crate::signing::SignatureError),
+    /// A variable that it names.
+    #[error(transparent)]
+    Variable(#[from] crate::variables::VariableError),
     /// Its component.
     #[error(transparent)]
     Load(#[from] LoadError),

@@ -30,6 +30,8 @@ pub fn guarded(node: &NodeConfig, module: &ModuleConfig, policy: &Policy) -> Gua
         ("numax's own folder", own.as_ref()),
         ("the snapshots", snapshots),
         ("the settings, with the variables of all modules", Some(&node.file).filter(|file| file.is_file())),
+        ("the variables of all modules", node.secrets_dir.value.as_ref()),
+        ("the variables of all modules", node.secrets_env_file.value.as_ref()),
         ("the node's memory", Some(&PathBuf::from(numax_os::process::PROCESSES))),
         ("the node's key", node.tls_key.value.as_ref()),
         ("the API token", node.api_token_file.value.as_ref()),

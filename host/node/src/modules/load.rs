@@ -15,6 +15,7 @@ use super::ModuleError;
 use super::guarded::{establish, granted_folders, guarded};
 use crate::config::{LogFormat, ModuleConfig, NodeConfig};
 use crate::signing::{Subject, Verifier};
+use crate::variables::{self, Sources, Values};
 use crate::{Node, NodeError, Yjs};
 
 /// A load that takes longer is spoken of.
@@ -29,6 +30,15 @@ const PATIENCE: Duration = Duration::from_secs(3);
 /// Memory below which the budgets of guests, connections and storage do not fit together. A machine of 512 MiB shows less than that.
 const LEAST_MIB: u64 = 450;
 
+/// What a loaded version was made from.
+#[derive(Clone)]
+struct Inputs {
+    /// The SHA-256 of the component.
+    sha256: String,
+    /// The variables that the node supplied.
+    variables: Values,
+}
+
 /// Loads the modules of a node, into its one runtime.
 pub(super) struct Loader {
     pub(super) node: Node,
@@ -39,8 +49,8 @@ pub(super) struct Loader {
     runtime: OnceCell<Runtime>,
     /// Held while a module is loaded: each takes a thread and memory for its file, and compiling all processors and much memory.
     loading: Mutex<()>,
-    /// The SHA-256 of each loaded version, which its grant identifies.
-    hashes: std::sync::Mutex<Vec<(Weak<ModuleGrant>, String)>>,
+    /// The inputs of each loaded version, which its grant identifies.
+    inputs: std::sync::Mutex<Vec<(Weak<ModuleGrant>, Inputs)>>,
     /// Stopped uploaded modules, whose folders stay protected.
     stopped: std::sync::Mutex<BTreeMap<String, ModuleConfig>>,
 }
@@ -53,7 +63,7 @@ impl Loader {
             cache,
             runtime: OnceCell::new(),
             loading: Mutex::default(),
-            hashes: std::sync::Mutex::default(),
+            inputs: std::sync::Mutex::default(),
             stopped: std::sync::Mutex::default(),
         }
     }
@@ -89,10 +99,10 @@ impl Loader {
         let stopped = self.stopped.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect();
         let queued = options.queued.clone();
         let mut loading = std::pin::pin!(async {
-            let (module, hash) = load_and_hash(engine, &node, config, options, stopped).await?;
-            let mut hashes = self.hashes.lock().unwrap_or_else(PoisonError::into_inner);
-            hashes.retain(|(grant, _)| grant.strong_count() > 0);
-            hashes.push((Arc::downgrade(module.grant()), hash));
+            let (module, inputs) = load_with_inputs(engine, &node, config, options, stopped).await?;
+            let mut all = self.inputs.lock().unwrap_or_else(PoisonError::into_inner);
+            all.retain(|(grant, _)| grant.strong_count() > 0);
+            all.push((Arc::downgrade(module.grant()), inputs));
             Ok(module)
         });
         if self.config.compiler.is_some() {
@@ -114,11 +124,23 @@ impl Loader {
     }
 
     pub(super) fn sha256_of(&self, module: &Module) -> Option<String> {
-        let hashes = self.hashes.lock().unwrap_or_else(PoisonError::into_inner);
-        hashes
-            .iter()
+        Some(self.inputs_of(module)?.sha256)
+    }
+
+    pub(super) fn variables_of(&self, module: &Module) -> Option<Values> {
+        Some(self.inputs_of(module)?.variables)
+    }
+
+    fn inputs_of(&self, module: &Module) -> Option<Inputs> {
+        let all = self.inputs.lock().unwrap_or_else(PoisonError::into_inner);
+        all.iter()
             .find(|(grant, _)| grant.as_ptr() == Arc::as_ptr(module.grant()))
-            .map(|(_, hash)| hash.clone())
+            .map(|(_, inputs)| inputs.clone())
+    }
+
+    pub(super) async fn check_variables(&self, module: &str, names: &[String]) -> Result<(), ModuleError> {
+        let (sources, module, names) = (Sources::new(&self.config), module.to_owned(), names.to_vec());
+        Ok(blocking(move || sources.read(&module, &names).map(drop)).await??)
     }
 
     pub(super) async fn accept_signature(&self, config: ModuleConfig) -> Result<(), ModuleError> {
@@ -203,21 +225,21 @@ pub async fn load(
     config: &ModuleConfig,
     options: ModuleOptions,
 ) -> Result<Module, ModuleError> {
-    Ok(load_and_hash(engine, node, config, options, Vec::new()).await?.0)
+    Ok(load_with_inputs(engine, node, config, options, Vec::new()).await?.0)
 }
 
-async fn load_and_hash(
+async fn load_with_inputs(
     engine: &Engine,
     node: &NodeConfig,
     config: &ModuleConfig,
     options: ModuleOptions,
     stopped: Vec<ModuleConfig>,
-) -> Result<(Module, String), ModuleError> {
+) -> Result<(Module, Inputs), ModuleError> {
     let (engine, config, name) = (engine.clone(), config.clone(), config.name());
     if config.is_built_in {
         let artifact = Yjs::new(node)?.into_artifact(options)?;
-        let hash = sha256(artifact.bytes());
-        return Ok((blocking(move || artifact.load(&engine)).await??, hash));
+        let inputs = Inputs { sha256: sha256(artifact.bytes()), variables: Values::new() };
+        return Ok((blocking(move || artifact.load(&engine)).await??, inputs));
     }
     let structured_log = node.log_format.value == LogFormat::Json;
     let (verifier, node) = (Verifier::new(node), node.clone());
@@ -241,17 +263,19 @@ async fn load_and_hash(
         guarded
             .established
             .extend(stopped.iter().filter(|other| other.name() != name).filter_map(granted_folders));
-        let options =
-            ModuleOptions { name: name.clone(), env: config.env.clone(), structured_log, guarded, ..options };
         let verified = verifier.verify(Subject {
             name: &name,
             module: &bytes,
             policy: &policy,
             policy_path: &policy_path,
         })?;
+        variables::check_grants(&config, &policy)?;
+        let variables = variables::resolve(&node, &config)?;
+        let env = Vec::from_iter(config.env.iter().cloned().chain(variables.clone()));
+        let options =
+            ModuleOptions { name: name.clone(), env: env.clone(), structured_log, guarded, ..options };
         let artifact = Artifact::of_file(&config.path, bytes, policy.on_hosts(&config.hosts), options)?;
-        for (variable, _) in config.env.iter().filter(|(variable, _)| artifact.policy().env_allowed(variable))
-        {
+        for (variable, _) in env.iter().filter(|(variable, _)| artifact.policy().env_allowed(variable)) {
             if let Some(warning) = numax_policy::frozen::start_warning(&artifact.surface().frozen, variable) {
                 tracing::warn!("{name}: {warning}");
             }
@@ -265,7 +289,7 @@ async fn load_and_hash(
             }
             establish(&node, &config, module.grant().policy());
         }
-        Ok((module, hash))
+        Ok((module, Inputs { sha256: hash, variables }))
     });
     let mut loading = std::pin::pin!(loading);
     let began = Instant::now();

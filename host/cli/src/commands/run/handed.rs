@@ -42,6 +42,12 @@ pub(super) fn over(
         );
     }
     let uploads = args.node.as_deref().and_then(as_url).is_some();
+    // The running node gets values, not names.
+    let mut modules = modules.to_vec();
+    for module in &mut modules {
+        let values = numax_node::resolve_variables(config, module).map_err(Failure::failed)?;
+        module.env.extend(values);
+    }
     let ended = node.block_on(async |client| {
         let mut running =
             FuturesUnordered::from_iter(modules.iter().map(|module| run_one(client, module, uploads)));
