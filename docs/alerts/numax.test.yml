@@ -254,3 +254,31 @@ tests:
             exp_annotations:
               summary: a dropped messages for a peer.
               description: Publish fewer messages, or check the network between the nodes.
+
+  - interval: 1m
+    input_series:
+      - {series: 'numax_module_denials_total{instance="a", module="shop"}', values: 0 0 1+1x3}
+      - {series: 'numax_module_denials_total{instance="b", module="shop"}', values: 7x5}
+    alert_rule_test:
+      - {alertname: NumaxDenials, eval_time: 2m, exp_alerts: []}
+      - alertname: NumaxDenials
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, module: shop}
+            exp_annotations:
+              summary: The policy of shop on a denies its calls.
+              description: Run `numax logs` to see the missing grant. If a release caused this, run `numax rollback`.
+
+  - interval: 1m
+    input_series:
+      - {series: 'numax_release_pending{instance="a", module="shop"}', values: 1x10}
+      - {series: 'numax_release_pending{instance="b", module="shop"}', values: 1 1 0x8}
+    alert_rule_test:
+      - {alertname: NumaxReleasePending, eval_time: 9m, exp_alerts: []}
+      - alertname: NumaxReleasePending
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, module: shop}
+            exp_annotations:
+              summary: a does not run the current release of shop.
+              description: Run `numax status` on that node to see what it lacks, such as a variable or a file.

@@ -96,6 +96,22 @@ groups:
           summary: "More than 5% of the requests to {{ $labels.module }} on {{ $labels.instance }} fail."
           description: Run `numax logs` to see the errors, and `numax modules` to check for overload.
 
+      - alert: NumaxDenials
+        expr: increase(numax_module_denials_total[5m]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The policy of {{ $labels.module }} on {{ $labels.instance }} denies its calls."
+          description: Run `numax logs` to see the missing grant. If a release caused this, run `numax rollback`.
+
+      - alert: NumaxReleasePending
+        expr: numax_release_pending == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not run the current release of {{ $labels.module }}."
+          description: Run `numax status` on that node to see what it lacks, such as a variable or a file.
+
       - alert: NumaxQuotaHit
         expr: rate(numax_module_quota_exceeded_total[5m]) > 0
         for: 10m

@@ -23,6 +23,7 @@ pub(crate) fn collect(modules: &Modules) -> Meters {
         },
         snapshots: SnapshotMeters { last_success_ms, last_failure_ms, failures },
         process: process(),
+        versions: modules.versions(),
         modules: loaded.map(|module| (module.name().to_owned(), of_module(modules, &module))).collect(),
     }
 }

@@ -160,7 +160,8 @@ impl App {
     }
 
     fn press_in_view(&mut self, letter: char) {
-        let module = if let Data::Modules(modules) = &self.data { modules.get(self.selected) } else { None };
+        let module =
+            if let Data::Modules(modules, _) = &self.data { modules.get(self.selected) } else { None };
         match (letter, &self.data, module) {
             ('n', Data::Values(page, _), _) if page.next.is_some() => {
                 self.cursors.extend(page.next.clone());

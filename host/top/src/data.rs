@@ -39,7 +39,7 @@ pub(crate) enum Data {
     Operations(OperationPage),
     Convergence(Convergence, ClusterFacts),
     Throughput(Vec<Sample>),
-    Modules(Vec<ModuleFacts>),
+    Modules(Vec<ModuleFacts>, ClusterFacts),
     Logs(Vec<LogRecord>),
 }
 
@@ -59,7 +59,7 @@ impl Data {
             Self::Operations(page) => {
                 page.operations.iter().map(|operation| operation.seq.to_string()).collect()
             }
-            Self::Modules(modules) => modules.iter().map(|module| module.name.clone()).collect(),
+            Self::Modules(modules, _) => modules.iter().map(|module| module.name.clone()).collect(),
             Self::Logs(records) => records.iter().map(|record| record.seq.to_string()).collect(),
             Self::Loading | Self::Refused(_) | Self::Throughput(_) => Vec::new(),
         }
@@ -123,6 +123,7 @@ impl Request {
                 let modules: Vec<ModuleFacts> = client.fetch(&["modules"], ()).await?;
                 Data::Modules(
                     modules.into_iter().filter(|module| module.name.contains(&self.filter)).collect(),
+                    client.fetch(&["cluster"], ()).await?,
                 )
             }
         })

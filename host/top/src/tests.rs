@@ -57,6 +57,7 @@ fn fifty_nodes(name: impl Fn(u64) -> String) -> ClusterFacts {
 fn modules(names: &[&str]) -> Data {
     Data::Modules(
         names.iter().map(|name| ModuleFacts { name: name.to_string(), ..ModuleFacts::default() }).collect(),
+        ClusterFacts::default(),
     )
 }
 
@@ -112,6 +113,35 @@ fn the_cluster_view_shows_copies_snapshot_and_certificate() {
     let screen = lines(&mut app, 80, 24);
     assert_eq!(screen[3].trim(), "copies: 2 wanted, 3 available · last snapshot: 4 min ago");
     assert_eq!(screen[4].trim(), "certificate expires in 397 days");
+}
+
+#[test]
+fn the_version_of_a_module_on_each_node_fits_80_columns() {
+    let mut cluster = fifty_nodes(|number| format!("n{number:02}"));
+    for (number, node) in cluster.nodes.iter_mut().enumerate() {
+        let failed = PendingRelease { release: 8, state: "failed".into(), trouble: Some("no KEY".into()) };
+        let version = ModuleVersion {
+            sha256: Some("ab".repeat(32)),
+            release: Some(if number == 0 { 7 } else { 8 }),
+            state: "running".into(),
+            pending: (number == 0).then_some(failed),
+            ..ModuleVersion::default()
+        };
+        node.versions = Some([("shop".to_owned(), version)].into());
+    }
+    let mut app = App::default();
+    let shop = ModuleFacts { name: "shop".into(), ..ModuleFacts::default() };
+    receive(&mut app, Data::Modules(vec![shop], cluster.clone()));
+    let screen = lines(&mut app, 80, 24).join("\n");
+    for expected in
+        ["release 7 (abababababab)", "release 8 failed on n00", "no KEY", "running on n01, n02", "n49"]
+    {
+        assert!(screen.contains(expected), "{screen}");
+    }
+    cluster.nodes.truncate(3);
+    receive(&mut app, Data::Cluster(cluster));
+    let screen = lines(&mut app, 80, 24).join("\n");
+    assert!(screen.contains("shop release 7 (abababababab)"), "{screen}");
 }
 
 #[test]

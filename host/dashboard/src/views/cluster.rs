@@ -6,6 +6,7 @@ use numax_introspect::format::{latency, rate, size};
 use numax_introspect::text::short_hash;
 use numax_introspect::views::{ClusterFacts, ClusterNode};
 
+use super::versions;
 use crate::actions::Action;
 use crate::location::{Params, View};
 use crate::topology;
@@ -35,6 +36,7 @@ pub(super) fn render(cluster: &ClusterFacts, node: &NodeFacts, is_admin: bool) -
                 tbody { @for member in &cluster.nodes { (row(member)) } }
             }
         }
+        (versions::table(cluster, cluster.module_names()))
     }
 }
 

@@ -7,6 +7,7 @@ mod operations;
 pub(crate) mod sql;
 mod throughput;
 mod values;
+mod versions;
 
 use maud::{Markup, html};
 use numax_introspect::views::FAMILIES;
@@ -28,7 +29,7 @@ pub(crate) async fn content(
         View::Operations => operations::render(node, params)?,
         View::Convergence => convergence::render(&node.convergence().await, &node.cluster().await),
         View::Throughput => throughput::render(node, params),
-        View::Modules => modules::render(node, params, is_admin),
+        View::Modules => modules::render(node, &node.cluster().await, params, is_admin),
         View::Sql => sql::render(&node.modules()),
     })
 }

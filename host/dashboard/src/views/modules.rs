@@ -5,24 +5,27 @@ use std::cmp::Reverse;
 use maud::{Markup, html};
 use numax_introspect::format::{ago, clock, count, percent, rate, size};
 use numax_introspect::text::short_hash;
-use numax_introspect::views::Severity;
+use numax_introspect::views::{ClusterFacts, Severity};
 use numax_introspect::{Level, LogRecord, ModuleFacts, RuntimeIntrospection};
 
+use super::versions;
 use crate::actions::Action;
 use crate::location::{Params, View};
 use crate::widgets::{alert, command, empty, or_dash, stable_id, state, text};
 
 const LOG_LINES: usize = 20;
 
-pub(super) fn render(node: &dyn RuntimeIntrospection, params: &Params, is_admin: bool) -> Markup {
+pub(super) fn render(
+    node: &dyn RuntimeIntrospection,
+    cluster: &ClusterFacts,
+    params: &Params,
+    is_admin: bool,
+) -> Markup {
     let modules = node.modules();
     let Some(first) = modules.first() else {
         let example = command("deploy", &node.node().datastore, &["app.wasm"]);
-        return empty(
-            "No modules",
-            "Create one with `numax new`, build it with `numax build`, and deploy it:",
-            Some(example),
-        );
+        let advice = "Create one with `numax new`, build it with `numax build`, and deploy it:";
+        return html! { (empty("No modules", advice, Some(example))) (versions::table(cluster, cluster.module_names())) };
     };
     let selected = params.module.as_ref().unwrap_or(&first.name);
     html! {
@@ -40,6 +43,7 @@ pub(super) fn render(node: &dyn RuntimeIntrospection, params: &Params, is_admin:
             div.alerts {
                 @for problem in module.problems() { (alert(module.severity().min(Severity::Warning), &problem, None)) }
             }
+            (versions::table(cluster, [module.name.as_str()]))
             div.split.even {
                 (quotas(module))
                 div.stack {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::format::Page;
 use crate::meters::ModuleMeters;
+use crate::views::ModuleVersion;
 use crate::{ModuleFacts, QuotaFacts, TablesFacts};
 
 pub(super) fn facts(page: &mut Page, modules: &[ModuleFacts]) {
@@ -54,6 +55,13 @@ pub(super) fn facts(page: &mut Page, modules: &[ModuleFacts]) {
     for ((module, class), count) in summed(responses) {
         page.sample(&[("module", module), ("class", class)], count);
     }
+}
+
+pub(super) fn releases(page: &mut Page, versions: &BTreeMap<String, ModuleVersion>) {
+    page.gauge("numax_release_number", "The number of the release that the module runs.")
+        .by("module", versions.iter().filter_map(|(name, version)| Some((name, version.release?))));
+    page.gauge("numax_release_pending", "1 while the node has not switched to the module's current release.")
+        .by("module", versions.iter().map(|(name, version)| (name, u8::from(version.pending.is_some()))));
 }
 
 pub(super) fn tables(page: &mut Page, modules: &[ModuleFacts]) {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::Severity;
+use super::{ModuleVersion, Severity};
 use crate::format;
 
 /// Lag is measured once a second, so a shorter one is normal under load.
@@ -53,6 +53,8 @@ pub struct ClusterNode {
     pub clock_offset_ms: Option<i64>,
     /// The SHA-256 of each running module's component by module name, if reported.
     pub modules: Option<BTreeMap<String, String>>,
+    /// The version and state of each module by module name, if reported.
+    pub versions: Option<BTreeMap<String, ModuleVersion>>,
 }
 
 /// A connection between two nodes.

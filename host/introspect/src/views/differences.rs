@@ -1,4 +1,4 @@
-//! Problems that show only when nodes are compared: wrong clocks, and different versions of a module.
+//! Problems that show only when nodes are compared: wrong clocks, different versions of a module, and failed releases.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -19,6 +19,7 @@ impl ClusterFacts {
     /// The differences among the nodes that have reported. A node that has not reported causes none.
     pub fn differences(&self) -> Vec<Trouble> {
         let mut found = self.wrong_clocks();
+        found.extend(self.failed_releases());
         found.extend(self.mixed_versions());
         found
     }
@@ -57,6 +58,23 @@ impl ClusterFacts {
             )
         };
         wrong.into_iter().map(describe).collect()
+    }
+
+    /// The releases that peers cannot run. This node reports its own failures itself.
+    fn failed_releases(&self) -> Vec<Trouble> {
+        let mut failed = BTreeMap::<(&str, u64), Vec<&str>>::new();
+        for node in self.nodes.iter().filter(|node| !node.is_self) {
+            for (module, version) in node.versions.iter().flatten() {
+                if let Some(pending) = version.pending.as_ref().filter(|pending| pending.has_failed()) {
+                    failed.entry((module, pending.release)).or_default().push(&node.name);
+                }
+            }
+        }
+        let describe = |((module, release), nodes): ((&str, u64), Vec<&str>)| Trouble {
+            what: format!("{} cannot run release {release} of {module}", list(&nodes, ", ")),
+            next: "`numax status` on such a node says why".to_owned(),
+        };
+        failed.into_iter().map(describe).collect()
     }
 
     /// A module that runs on some nodes only is no problem, because nodes may have different roles.
@@ -137,6 +155,18 @@ mod tests {
         for offsets in [&[][..], &[0], &[0, 60_000], &[0, 900, -20_000]] {
             assert_eq!(clocks(offsets), [""; 0]);
         }
+    }
+
+    #[test]
+    fn peers_that_cannot_run_a_release_are_named() {
+        let node = |state: &str| {
+            let version = serde_json::json!({ "shop": { "pending": { "release": 4, "state": state } } });
+            ClusterNode { versions: serde_json::from_value(version).unwrap(), ..ClusterNode::default() }
+        };
+        assert_eq!(
+            differences(["failed", "failed", "fetching", "failed"].map(node)),
+            ["b, d cannot run release 4 of shop"]
+        );
     }
 
     #[test]

@@ -12,6 +12,7 @@ mod overview;
 mod safeguards;
 mod throughput;
 mod values;
+mod versions;
 
 pub use cluster::{ClusterFacts, ClusterNode, LinkFacts};
 pub use convergence::{Cause, Comparison, Convergence, Finding, NotCompared, Side};
@@ -20,6 +21,7 @@ pub use operations::{Operation, OperationPage, OperationQuery};
 pub use overview::{Overview, Severity};
 pub use throughput::{Percentiles, SAMPLE_SECONDS, Sample};
 pub use values::{RowSummary, SummaryPage, SummaryQuery, ValueDetail, ValueSummary};
+pub use versions::{ModuleVersion, PendingRelease, VersionRow};
 
 /// The names of the replicated families.
 pub const FAMILIES: [&str; 10] =

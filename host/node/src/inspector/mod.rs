@@ -23,7 +23,7 @@ use futures_util::future::join_all;
 use numax_crdt::NodeId;
 use numax_introspect::format::now_ms;
 use numax_introspect::meters::ClusterMeters;
-use numax_introspect::views::{Comparison, Convergence, NotCompared};
+use numax_introspect::views::{Comparison, Convergence, ModuleVersion, NotCompared};
 use numax_net::NetHandle;
 use numax_replica::Replica;
 use numax_runtime::{Bus, PeerState};
@@ -68,8 +68,8 @@ pub(crate) struct Sources {
     pub meters: watch::Receiver<ClusterMeters>,
 }
 
-/// Returns the SHA-256 of each running module's component, by module name.
-pub(crate) type ModuleHashes = Arc<dyn Fn() -> BTreeMap<String, String> + Send + Sync>;
+/// Returns the version of each module, by module name.
+pub(crate) type ModuleVersions = Arc<dyn Fn() -> BTreeMap<String, ModuleVersion> + Send + Sync>;
 
 pub(crate) struct Inspector {
     node: Sources,
@@ -86,7 +86,7 @@ struct State {
     reported: Option<Instant>,
     reports: BTreeMap<NodeId, (Instant, Arc<Report>)>,
     /// Set later, because a node's modules are created after its cluster has started.
-    module_hashes: Option<ModuleHashes>,
+    module_versions: Option<ModuleVersions>,
     sessions: Sessions,
     findings: Findings,
     last: Option<Comparison>,
@@ -133,17 +133,16 @@ impl Inspector {
         }
     }
 
-    pub(crate) fn set_module_hashes(&self, hashes: ModuleHashes) {
-        lock(&self.state).module_hashes = Some(hashes);
+    pub(crate) fn set_module_versions(&self, versions: ModuleVersions) {
+        lock(&self.state).module_versions = Some(versions);
     }
 
     pub(crate) fn own_report(&self) -> Report {
         let (linked, meters) = (self.linked(), self.node.meters.borrow().peers.clone());
         let links = self.node.bus.peers().into_iter().filter(|peer| linked.contains(&peer.id));
         let findings = lock(&self.state).findings.merged(Vec::new());
-        let module_hashes = lock(&self.state).module_hashes.clone();
-        Report {
-            modules: module_hashes.map(|hashes| hashes()),
+        let module_versions = lock(&self.state).module_versions.clone();
+        let report = Report {
             links: links
                 .map(|peer| (peer.id.to_string(), peer.rtt.map(|rtt| rtt.as_micros() as u64)))
                 .collect(),
@@ -153,6 +152,10 @@ impl Inspector {
                 .collect(),
             findings,
             ..Report::local(Some(&self.node.replica), &self.node.history)
+        };
+        match module_versions {
+            Some(versions) => report.with_modules(versions()),
+            None => report,
         }
     }
 

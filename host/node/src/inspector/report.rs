@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use numax_introspect::format::now_ms;
-use numax_introspect::views::Finding;
+use numax_introspect::views::{Finding, ModuleVersion};
 use numax_replica::Replica;
 use serde::{Deserialize, Serialize};
 
@@ -28,6 +28,8 @@ pub(crate) struct Report {
     pub clock_ms: Option<i64>,
     /// The SHA-256 of each running module's component, by module name. Older versions do not send it.
     pub modules: Option<BTreeMap<String, String>>,
+    /// The version and state of each module, by module name. Older versions do not send it.
+    pub versions: Option<BTreeMap<String, ModuleVersion>>,
     /// How far that clock is ahead of this node's. The receiver computes it.
     #[serde(skip)]
     pub clock_offset_ms: Option<i64>,
@@ -50,6 +52,13 @@ impl Report {
             clock_offset_ms: Some(0),
             ..Self::default()
         }
+    }
+
+    /// Adds the node's modules. Older nodes read only `modules`.
+    pub(crate) fn with_modules(self, versions: BTreeMap<String, ModuleVersion>) -> Self {
+        let running = versions.iter().filter(|(_, it)| matches!(it.state.as_str(), "running" | "restarting"));
+        let hashes = running.filter_map(|(name, version)| Some((name.clone(), version.sha256.clone()?)));
+        Self { modules: Some(hashes.collect()), versions: Some(versions), ..self }
     }
 
     /// Compares the peer's clock with this node's in the middle of the request, which took `round_trip`.
@@ -78,6 +87,6 @@ mod tests {
     #[test]
     fn the_report_of_an_older_node_has_no_clock_and_no_modules() {
         let report = received(r#"{"version":"0.2.0","started_ms":1,"vector":{},"findings":[]}"#);
-        assert_eq!((report.clock_offset_ms, report.modules), (None, None));
+        assert_eq!((report.clock_offset_ms, report.modules, report.versions), (None, None, None));
     }
 }

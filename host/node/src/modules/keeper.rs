@@ -357,7 +357,7 @@ impl Keeper {
             if takes_time && self.status.borrow().state == State::Loading {
                 self.status.send_modify(|status| status.turn(State::Starting));
             }
-            self.enter(&module, &self.stop.clone()).await?;
+            self.enter(&module, self.config.version.clone(), &self.stop.clone()).await?;
             self.status.send_modify(|status| status.turn(State::Running));
         }
         Ok(module)
@@ -372,6 +372,8 @@ impl Keeper {
         let old = old.filter(|old| Diff::revokes(old.grant().policy(), module.grant().policy()));
         // A module can fail on purpose, to keep what it has. Other code may have failed for any reason.
         let (restricts, revokes) = (old.is_some(), old.is_some_and(|old| old.has_code_of(&module)));
+        // A node that cannot run a release keeps its old version.
+        let revokes = revokes && config.release.is_none();
         // A revocation goes on when nobody waits for it any more: a module could outwait its operator.
         let stop = if revokes { self.stop.child_token() } else { stop };
         let limit = if revokes { self.loader.config.shutdown_timeout.value } else { Duration::MAX };
@@ -388,7 +390,7 @@ impl Keeper {
         let entered = tokio::select! {
             entered = async {
                 match stays(&module) {
-                    true => self.enter(&module, &stop).await,
+                    true => self.enter(&module, config.version.clone(), &stop).await,
                     false => Err(ModuleError::Command { name: name.clone() }),
                 }
             } => entered,
@@ -396,7 +398,10 @@ impl Keeper {
         };
         let entered = match entered {
             Err(ModuleError::Stopped { name }) if later.is_some() => Err(ModuleError::Overtaken { name }),
-            Err(ModuleError::Stopped { .. }) if revokes && !self.stop.is_cancelled() => {
+            // If `stop` is not cancelled, a check has refused the version.
+            Err(ModuleError::Stopped { .. })
+                if revokes && stop.is_cancelled() && !self.stop.is_cancelled() =>
+            {
                 Err(self.revoke(&config, &module, format!("{name}: its `init` has not returned")).await)
             }
             Err(error @ ModuleError::Run { .. }) if revokes => {
@@ -453,7 +458,12 @@ impl Keeper {
     }
 
     /// Puts a version in the place of what runs. Until its `init` has succeeded, that goes on.
-    async fn enter(&mut self, module: &Module, stop: &CancellationToken) -> Result<(), ModuleError> {
+    async fn enter(
+        &mut self,
+        module: &Module,
+        version: Option<String>,
+        stop: &CancellationToken,
+    ) -> Result<(), ModuleError> {
         // First, because what `init` writes stays.
         let claim = self.http.claim(module).await?;
         let (loader, kind) = (&self.loader, module.kind());
@@ -481,6 +491,10 @@ impl Keeper {
             }
             false => None,
         };
+        stop.run_until_cancelled(self.http.trials.pass(version, module))
+            .await
+            .flatten()
+            .ok_or_else(stopped)?;
         self.http.remember(module).await;
         let same = self.running.as_ref().is_some_and(|old| Arc::ptr_eq(old.grant(), module.grant()));
         match &self.running {

@@ -5,6 +5,7 @@
 
 mod backoff;
 mod by_file;
+mod checks;
 mod error;
 mod guarded;
 mod http;
@@ -12,7 +13,10 @@ mod keeper;
 mod last;
 mod load;
 mod managed;
+mod rotate;
 mod tables;
+mod trial;
+mod versions;
 mod watch;
 
 use std::collections::BTreeMap;
@@ -22,7 +26,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
-use numax_introspect::views::SAMPLE_SECONDS;
+use numax_introspect::views::{PendingRelease, SAMPLE_SECONDS};
 use numax_runtime::{Module, ModuleOptions};
 use tokio::sync::mpsc::Sender;
 use tokio::sync::oneshot;
@@ -42,6 +46,7 @@ pub use keeper::{State, Status};
 pub(crate) use load::sha256;
 pub use load::{audit_log, load};
 pub(crate) use managed::ChangeGuard;
+pub(crate) use trial::Candidate;
 
 /// Everything that runs on a node. Clones are the same.
 #[derive(Clone)]
@@ -54,6 +59,8 @@ struct Inner {
     /// Commands that run.
     commands: Mutex<Vec<Arc<Status>>>,
     managed: Mutex<managed::Managed>,
+    /// The releases that the node knows of and does not run, by module name.
+    pending_releases: Mutex<BTreeMap<String, PendingRelease>>,
     in_startup: tokio::sync::watch::Sender<bool>,
     started: SystemTime,
     tasks: Mutex<JoinSet<()>>,
@@ -70,25 +77,20 @@ impl Modules {
             kept: Mutex::default(),
             commands: Mutex::default(),
             managed: Mutex::default(),
+            pending_releases: Mutex::default(),
             in_startup: tokio::sync::watch::Sender::new(false),
             started: SystemTime::now(),
             tasks: Mutex::default(),
             stop: CancellationToken::new(),
         });
         numax_tasks::spawn(Self::record_history(Arc::downgrade(&inner)));
+        numax_tasks::spawn(Self::watch_variables(Arc::downgrade(&inner)));
         if let Some(inspector) = node.inspector() {
             let modules = Arc::downgrade(&inner);
-            let hashes =
-                move || modules.upgrade().map(|inner| Self(inner).running_hashes()).unwrap_or_default();
-            inspector.set_module_hashes(Arc::new(hashes));
+            let versions = move || modules.upgrade().map(|inner| Self(inner).versions()).unwrap_or_default();
+            inspector.set_module_versions(Arc::new(versions));
         }
         Self(inner)
-    }
-
-    /// The SHA-256 of each running module's component, by module name.
-    pub(crate) fn running_hashes(&self) -> BTreeMap<String, String> {
-        let running = self.list().into_iter().filter(|(_, status)| status.state.has_run());
-        running.filter_map(|(name, status)| Some((name, self.sha256(&status)?))).collect()
     }
 
     async fn record_history(modules: Weak<Inner>) {

@@ -37,6 +37,7 @@ pub(crate) fn describe(
             vector: report.map(|report| report.vector.clone()),
             clock_offset_ms: report.and_then(|report| report.clock_offset_ms),
             modules: report.and_then(|report| report.modules.clone()),
+            versions: report.and_then(|report| report.versions.clone()),
             lacks,
             lag_ms,
         }

@@ -8,6 +8,7 @@ use ratatui::style::Stylize;
 use ratatui::text::{Line, Span};
 use ratatui::widgets::Paragraph;
 
+use super::modules;
 use super::widgets::{Detail, List, columns, field, optional, status, text};
 
 fn name(node: &ClusterNode) -> Span<'static> {
@@ -74,6 +75,11 @@ fn member(cluster: &ClusterFacts, node: &ClusterNode) -> Detail {
         };
         let rtt = rtt.map(|rtt| format!(" {} ", latency(rtt))).unwrap_or_default();
         lines.push(field(label, format!("{branch}{rtt:─^13} {peer}")));
+    }
+    for module in node.module_names() {
+        let mut row = node.version_of(module);
+        row.version = format!("{module} {}", row.version).trim_end().to_owned();
+        lines.extend(modules::version("module", &row, ""));
     }
     if cluster.nodes.len() == 1 {
         lines.extend([

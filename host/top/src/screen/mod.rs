@@ -79,7 +79,7 @@ fn draw_body(frame: &mut Frame, area: Rect, app: &mut App) {
             Some(cluster::vectors(nodes, Some(selected), area.width))
         }
         Data::Convergence(found, _) => Some(cluster::findings(found, selected)),
-        Data::Modules(all) => Some(modules::modules(all, selected)),
+        Data::Modules(all, nodes) => Some(modules::modules(all, nodes, selected)),
         Data::Logs(records) => {
             Some(modules::logs(app.logs_of.as_deref().unwrap_or_default(), records, selected))
         }

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use numax_introspect::format::{ago, clock, count, percent, rate, size};
-use numax_introspect::views::Severity;
+use numax_introspect::views::{ClusterFacts, Severity, VersionRow};
 use numax_introspect::{Level, LogRecord, ModuleFacts, QuotaFacts};
 use ratatui::style::Stylize;
 use ratatui::text::Line;
@@ -12,7 +12,7 @@ use super::widgets::{Detail, List, columns, field, status, text};
 
 const BAR_WIDTH: usize = 20;
 
-pub(super) fn modules(modules: &[ModuleFacts], selected: usize) -> List {
+pub(super) fn modules(modules: &[ModuleFacts], cluster: &ClusterFacts, selected: usize) -> List {
     let failures = |number| if number > 0 { text(count(number)).red() } else { "0".dim() };
     let row = |module: &ModuleFacts| {
         vec![
@@ -40,17 +40,34 @@ pub(super) fn modules(modules: &[ModuleFacts], selected: usize) -> List {
         ]),
         rows: modules.iter().map(row).collect(),
         if_empty: "No module runs here. Create one with `numax new`, and add it with `numax deploy`.",
-        detail: modules.get(selected).map(module),
+        detail: modules.get(selected).map(|selected| module(selected, cluster)),
     }
 }
 
-fn module(module: &ModuleFacts) -> Detail {
+/// A version with its state and `suffix`, and on a second line the cause of a problem.
+pub(super) fn version(label: &str, row: &VersionRow, suffix: &str) -> Vec<Line<'static>> {
+    let version = if row.version.is_empty() { String::new() } else { format!("{} ", row.version) };
+    let first = field(label, version) + status(row.severity, &row.state) + text(suffix);
+    [first]
+        .into_iter()
+        .chain(row.trouble.map(|trouble| field("", trouble.replace('\n', " ")).dim()))
+        .collect()
+}
+
+fn module(module: &ModuleFacts, cluster: &ClusterFacts) -> Detail {
     let mut lines: Vec<Line> = module
         .problems()
         .iter()
         .map(|problem| status(Severity::Warning, &problem.replace('\n', " ")).into())
         .collect();
     lines.push(field("state", format!("{} for {}", module.state, ago(module.since_ms))));
+    for (index, row) in cluster.versions_of(&module.name).iter().enumerate() {
+        lines.extend(version(
+            if index == 0 { "version" } else { "" },
+            row,
+            &format!(" on {}", row.nodes.join(", ")),
+        ));
+    }
     lines.push(field("kind", format!("{} {}", module.kind.join("+"), module.routes.join(" "))));
     let mut calls = Vec::from_iter(module.calls.iter().filter(|(_, calls)| **calls > 0));
     calls.sort_by_key(|(_, calls)| Reverse(**calls));

@@ -1,0 +1,49 @@
+//! What a node reports about the version of each of its modules.
+
+use std::collections::BTreeMap;
+
+use numax_introspect::format::clip;
+use numax_introspect::views::{ModuleVersion, PendingRelease};
+
+use super::{Modules, State};
+use crate::lock::lock;
+
+/// Characters of a failure in a report. A load error can have a megabyte, and peers ask once a second.
+const MAX_TROUBLE: usize = 500;
+
+impl Modules {
+    /// Sets or clears the release that this node knows of and does not run. Peers, the dashboard and the metrics show it.
+    pub fn set_pending_release(&self, module: &str, pending: Option<PendingRelease>) {
+        let mut all = lock(&self.0.pending_releases);
+        match pending {
+            Some(pending) => all.insert(module.to_owned(), pending),
+            None => all.remove(module),
+        };
+    }
+
+    /// The version of each module that this node has or waits for, by module name.
+    #[must_use]
+    pub fn versions(&self) -> BTreeMap<String, ModuleVersion> {
+        let shorten = |trouble: &String| clip(trouble, MAX_TROUBLE);
+        let mut versions = BTreeMap::new();
+        for (name, status) in self.all() {
+            let failure = status.trouble.as_ref().filter(|_| status.state != State::Running);
+            let version = ModuleVersion {
+                sha256: self.sha256(&status),
+                version: status.config.as_ref().and_then(|config| config.version.clone()),
+                release: status.config.as_ref().and_then(|config| config.release),
+                state: status.state.name().to_owned(),
+                trouble: failure.or(status.refused.as_ref()).map(shorten),
+                traffic: status.traffic(),
+                pending: None,
+            };
+            versions.insert(name, version);
+        }
+        for (name, pending) in lock(&self.0.pending_releases).iter() {
+            let absent = || ModuleVersion { state: "absent".to_owned(), ..ModuleVersion::default() };
+            versions.entry(name.clone()).or_insert_with(absent).pending =
+                Some(PendingRelease { trouble: pending.trouble.as_ref().map(shorten), ..pending.clone() });
+        }
+        versions
+    }
+}
