@@ -81,7 +81,9 @@ impl SettingsArgs {
         let mut files = Vec::new();
         for (flag, _, address) in LISTENERS {
             for value in self.flags.0.get_mut(flag).into_iter().flatten() {
-                if value.rsplit_once('.').is_some_and(|(_, extension)| extensions.contains(&extension)) {
+                let is_file =
+                    value.rsplit_once('.').is_some_and(|(_, extension)| extensions.contains(&extension));
+                if is_file || value.starts_with("oci://") {
                     files.push(std::mem::replace(value, address.to_owned()).into());
                 }
             }
