@@ -8,7 +8,7 @@ use std::{
 };
 
 use crate::{
-    Progress, Snapshot,
+    Objects, Progress, Snapshot,
     error::{SnapshotError, failed},
     files, id,
     manifest::{self, Manifest},
@@ -30,6 +30,10 @@ impl Folder {
         Self { path: path.into() }
     }
 
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
     /// Finishes interrupted removals. A failure here must not prevent a new snapshot.
     fn finish_removals(&self) {
         for entry in fs::read_dir(&self.path).into_iter().flatten().flatten() {
@@ -48,6 +52,14 @@ impl Folder {
 impl Shelf for Folder {
     fn name(&self) -> String {
         self.path.display().to_string()
+    }
+
+    fn below(&self, name: &str) -> Arc<dyn Shelf> {
+        Arc::new(Self::new(self.path.join(name)))
+    }
+
+    fn objects(&self) -> &dyn Objects {
+        self
     }
 
     fn ids(&self) -> Result<Vec<String>, SnapshotError> {

@@ -6,6 +6,7 @@
 //!   - a bucket: the same names as objects of a store that speaks S3. The manifest is put last.
 //! - [`Snapshot`] is one of them: to be [verified](Snapshot::verify), [restored](Snapshot::restore),
 //!   exported, or [read row by row](Snapshot::each_row).
+//! - [`Objects`] are plain files in the same place, for the log archive.
 //! - [`portable`] is the one-file form, which no engine is needed to understand.
 
 #![forbid(unsafe_code)]
@@ -21,6 +22,7 @@ pub mod fuzz;
 mod id;
 mod location;
 mod manifest;
+mod objects;
 pub mod portable;
 mod repository;
 mod restore;
@@ -34,10 +36,15 @@ pub use create::CreateOptions;
 pub use error::SnapshotError;
 pub use location::{BucketUrl, Location, LocationError};
 pub use manifest::{FileEntry, Manifest};
+pub use objects::Objects;
 pub use repository::Repository;
 pub use restore::{RestoreOptions, Restored};
+pub use rows::OpenCopy;
 pub use snapshot::{Found, Snapshot};
 pub use variables::AwsVariables;
+
+/// The subfolder of a location that holds the nodes' log archives.
+pub const ARCHIVES: &str = "history";
 
 /// Told how many bytes of how many are done; the second number is 0 while nobody knows. Called from several threads.
 pub type Progress<'a> = &'a (dyn Fn(u64, u64) + Sync);

@@ -13,8 +13,8 @@ use numax_store::Engine;
 #[cfg(feature = "object-store")]
 use crate::bucket::Bucket;
 use crate::{
-    AwsVariables, CreateOptions, Found, Location, Manifest, Progress, Snapshot, SnapshotError, create,
-    folder::Folder, id, portable, quiet, shelf::Shelf,
+    AwsVariables, CreateOptions, Found, Location, Manifest, Objects, Progress, Snapshot, SnapshotError,
+    create, folder::Folder, id, portable, quiet, shelf::Shelf,
 };
 
 /// Where snapshots lie. All calls block: not for an async worker.
@@ -48,6 +48,26 @@ impl Repository {
     #[must_use]
     pub fn folder(path: impl Into<PathBuf>) -> Self {
         Self(Arc::new(Folder::new(path)))
+    }
+
+    /// The repository in the subfolder `name`, which need not exist. Its snapshots are not listed or pruned by this one.
+    #[must_use]
+    pub fn below(&self, name: &str) -> Self {
+        Self(self.0.below(name))
+    }
+
+    /// The plain files beside the snapshots.
+    #[must_use]
+    pub fn objects(&self) -> &dyn Objects {
+        self.0.objects()
+    }
+
+    /// Removes what interrupted snapshots and removals have left, as creating a snapshot does.
+    ///
+    /// # Errors
+    /// When the place cannot be read or written.
+    pub fn remove_leftovers(&self) -> Result<(), SnapshotError> {
+        self.0.begin().map(drop)
     }
 
     /// Writes a snapshot of a datastore: everything that was committed before the call, and nothing that comes in
@@ -89,8 +109,23 @@ impl Repository {
         created_ms: u64,
         options: &CreateOptions,
     ) -> Result<Snapshot, SnapshotError> {
+        self.create_until(rows, node, created_ms, options, &|| false)
+    }
+
+    /// Like [`create_from`](Self::create_from), but stops reading rows when `is_cancelled` returns true.
+    ///
+    /// # Errors
+    /// As there, and when it was cancelled.
+    pub fn create_until(
+        &self,
+        rows: &StateView,
+        node: NodeId,
+        created_ms: u64,
+        options: &CreateOptions,
+        is_cancelled: &dyn Fn() -> bool,
+    ) -> Result<Snapshot, SnapshotError> {
         let (draft, engine) = (self.0.begin()?, options.engine.unwrap_or_default());
-        let counts = create::write_rows(&draft, rows, engine, || false, &quiet)?;
+        let counts = create::write_rows(&draft, rows, engine, is_cancelled, &quiet)?;
         let manifest = Manifest::new(created_ms, options.cluster.clone(), node, engine, counts);
         let manifest = draft.seal(manifest, &quiet)?;
         self.0.absent(&manifest.id)?;
@@ -125,6 +160,17 @@ impl Repository {
         let all = ids.into_iter().zip(loaded).map(|(id, snapshot)| Found { id, snapshot });
         // Other programs have a manifest.json too, and their folders are not damaged snapshots.
         Ok(all.filter(|found| found.snapshot.is_ok() || id::is_generated(&found.id)).collect())
+    }
+
+    /// The snapshot with exactly this id. Unlike [`find`](Self::find), it lists nothing.
+    ///
+    /// # Errors
+    /// When it is missing or cannot be used.
+    pub fn load(&self, id: &str) -> Result<Snapshot, SnapshotError> {
+        if !id::is_valid(id) {
+            return Err(SnapshotError::NotFound { id: id.to_string(), folder: self.to_string() });
+        }
+        self.0.load(id)
     }
 
     /// The snapshot whose id is or begins with `id`; `latest` is the newest one that is not damaged.

@@ -3,9 +3,10 @@
 //! Engines change their files when they are opened, so a copy is read, which goes away at the end. Making it checks
 //! every file.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, sync::Arc};
 
-use numax_store::{Table, for_each_row};
+use numax_replica::at_rest::StateView;
+use numax_store::{KvBackend, Table, for_each_row};
 use numax_store_tools::scratch::Scratch;
 
 use crate::{
@@ -14,7 +15,43 @@ use crate::{
     files,
 };
 
+/// A verified, private copy of a snapshot in an open engine. Its files are removed on drop.
+pub struct OpenCopy {
+    engine: Arc<dyn KvBackend>,
+    scratch: Scratch,
+}
+
+impl OpenCopy {
+    /// The engine. It must not be used after this copy is dropped.
+    #[must_use]
+    pub fn engine(&self) -> Arc<dyn KvBackend> {
+        self.engine.clone()
+    }
+
+    /// A view of the rows. It must not be used after this copy is dropped.
+    ///
+    /// # Errors
+    /// The engine's.
+    pub fn view(&self) -> Result<StateView, SnapshotError> {
+        Ok(StateView::new(self.engine.view()?)?)
+    }
+}
+
 impl Snapshot {
+    /// Copies the snapshot into `scratch`, a directory with room for its files, and opens it there. Blocks.
+    ///
+    /// # Errors
+    /// When a file is damaged, or the copy cannot be made or opened.
+    pub fn open_copy(&self, scratch: &Path, progress: Progress<'_>) -> Result<OpenCopy, SnapshotError> {
+        self.manifest.check_schema()?;
+        fs::create_dir_all(scratch).map_err(failed("creating", scratch))?;
+        files::check_room(scratch, self.manifest.bytes())?;
+        let scratch = Scratch::make(scratch).map_err(failed("writing to", scratch))?;
+        files::copy(&self.manifest, &*self.source, scratch.path(), progress)?;
+        let engine = numax_store::open(self.manifest.engine()?, scratch.path(), None)?;
+        Ok(OpenCopy { engine, scratch })
+    }
+
     /// Gives all rows to `visit`, in order of table and key. `scratch` is a directory with room for the snapshot's files, where
     /// a copy lies meanwhile. Blocks.
     ///
@@ -24,32 +61,20 @@ impl Snapshot {
         &self,
         scratch: &Path,
         progress: Progress<'_>,
-        visit: impl FnMut(Row) -> Result<(), SnapshotError>,
-    ) -> Result<(), SnapshotError> {
-        self.manifest.check_schema()?;
-        fs::create_dir_all(scratch).map_err(failed("creating", scratch))?;
-        files::check_room(scratch, self.manifest.bytes())?;
-        let copy = Scratch::make(scratch).map_err(failed("writing to", scratch))?;
-        self.read_copy(copy.path(), progress, visit)
-    }
-
-    fn read_copy(
-        &self,
-        copy: &Path,
-        progress: Progress<'_>,
         mut visit: impl FnMut(Row) -> Result<(), SnapshotError>,
     ) -> Result<(), SnapshotError> {
-        files::copy(&self.manifest, &*self.source, copy, progress)?;
-        let (engine, mut rows) = (numax_store::open(self.manifest.engine()?, copy, None)?, 0);
+        let (copy, mut rows) = (self.open_copy(scratch, progress)?, 0);
         for table in Table::ALL {
-            for_each_row(&*engine, table, |key, value| {
+            for_each_row(&*copy.engine, table, |key, value| {
                 rows += 1;
                 visit((table, key, value))
             })?;
         }
         match self.manifest.rows.saturating_sub(rows) {
             0 => Ok(()),
-            missing => Err(damaged(copy.display(), format!("{missing} rows of it are missing"))),
+            missing => {
+                Err(damaged(copy.scratch.path().display(), format!("{missing} rows of it are missing")))
+            }
         }
     }
 }

@@ -4,16 +4,23 @@ use std::{
     fmt,
     fs::{self, File},
     path::Path,
+    sync::Arc,
 };
 
 use numax_store_tools::scratch::Scratch;
 
-use crate::{Progress, Snapshot, SnapshotError, error::failed, files, id, manifest::Manifest};
+use crate::{Objects, Progress, Snapshot, SnapshotError, error::failed, files, id, manifest::Manifest};
 
 /// What a folder and a bucket do each in its own way.
 pub(crate) trait Shelf: fmt::Debug + Send + Sync {
     /// What people call it.
     fn name(&self) -> String;
+
+    /// The subfolder or longer prefix with this name.
+    fn below(&self, name: &str) -> Arc<dyn Shelf>;
+
+    /// Its plain files.
+    fn objects(&self) -> &dyn Objects;
 
     /// The ids of what is whole, oldest first.
     fn ids(&self) -> Result<Vec<String>, SnapshotError>;

@@ -36,6 +36,10 @@ const MAX_SCARCITY: u64 = 64;
 /// Spare bytes with which the largest batch is still taken.
 const LAST_ROOM: u64 = 16 << 20;
 
+/// Bytes by which a [hold](Core::hold_log) may keep the log above its budget. This covers a slow reader, and bounds the disk space
+/// that a stalled one takes.
+const MAX_HELD: u64 = 1 << 30;
+
 /// What a checkpoint includes, and its log position; none if there is no checkpoint.
 type Includes = Result<Option<(VersionVector, u64)>, KvError>;
 type Found = Arc<Mutex<Option<Includes>>>;
@@ -61,6 +65,8 @@ pub(super) struct Saved {
     is_crowded: bool,
     /// No copy begins before this time.
     rests: u64,
+    /// The log position from which a reader has not copied the log yet.
+    hold: Option<u64>,
     /// Ends a copy that is being made.
     stop: Arc<AtomicBool>,
 }
@@ -199,6 +205,12 @@ impl Core {
             .and_then(|(vector, position)| vector.covers_vector(&self.now.unlogged).then_some(position)))
     }
 
+    /// Keeps the log from a position on, for a reader that has yet to copy it. `None` releases the log. The hold is ignored while it
+    /// would keep more than 1 GiB beyond the budget, or more than the disk has room for.
+    pub fn hold_log(&mut self, from: Option<u64>) {
+        self.saved.hold = from;
+    }
+
     /// Trims the log, and closes unused views; to be called regularly. Returns the checkpoint to make before more can
     /// be trimmed.
     pub fn tidy(&mut self, now_ms: u64) -> Option<SaveJob> {
@@ -247,8 +259,14 @@ impl Core {
                 self.saved.rests = 0;
             }
         }
-        let budget = budget.min(room / 2);
-        let until = self.flushed.durable.min(self.saved.position.max(self.saved.verified).unwrap_or(0));
+        let mut budget = budget.min(room / 2);
+        let mut until = self.flushed.durable.min(self.saved.position.max(self.saved.verified).unwrap_or(0));
+        if let Some(hold) = self.saved.hold
+            && let held = self.log.end().saturating_sub(hold)
+            && held <= budget.saturating_add(MAX_HELD).min(room / 2)
+        {
+            (budget, until) = (budget.max(held), until.min(hold));
+        }
         if let Err(error) = self.log.trim(until, budget, self.config.has_bug(Planted::BareTrim)) {
             tracing::warn!(%error, "the log cannot be trimmed");
             return None;

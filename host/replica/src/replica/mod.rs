@@ -10,6 +10,7 @@ mod committer;
 pub(crate) mod files;
 mod follow;
 mod handover;
+mod hold;
 mod keeper;
 mod meters;
 mod queue;

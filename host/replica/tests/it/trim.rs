@@ -62,6 +62,24 @@ fn the_log_is_trimmed_to_its_budget_whoever_has_its_batches() {
 }
 
 #[test]
+fn a_hold_keeps_the_log_beyond_its_budget_until_it_is_released() {
+    let (mut node, mut peer) = (small(1), Node::new(2));
+    write(&mut node, 200);
+    peer.take_state(&mut node, 1_000);
+    node.core.hold_log(Some(node.core.position()));
+    write(&mut node, 500);
+    assert!(log_bytes(&node) > 30_000, "{} bytes", log_bytes(&node));
+    peer.pull(&mut node).unwrap();
+    assert_eq!(peer.counter("n"), 700);
+    node.core.hold_log(None);
+    while let Some(job) = node.core.tidy(NOW + 120_000) {
+        let result = job.run();
+        node.core.finish_save(result);
+    }
+    assert!(log_bytes(&node) < 16_000, "{} bytes", log_bytes(&node));
+}
+
+#[test]
 fn rows_that_are_lost_are_made_anew_from_the_saved_copy_and_the_log() {
     let mut node = small(1);
     write(&mut node, 500);

@@ -3,7 +3,7 @@
 //! Callers are ordinary threads that may block; the requests run on two threads of an asynchronous runtime of its own, so
 //! that none of this touches the runtime of a node.
 
-use std::{collections::BTreeMap, fmt, future::Future, time::SystemTime};
+use std::{collections::BTreeMap, fmt, future::Future, sync::Arc, time::SystemTime};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -16,7 +16,7 @@ use object_store::{
 use tokio::runtime::{Handle, Runtime};
 
 use super::{refusal::Refusals, settings};
-use crate::{AwsVariables, SnapshotError, error::damaged, location::BucketUrl};
+use crate::{ARCHIVES, AwsVariables, SnapshotError, error::damaged, location::BucketUrl};
 
 /// Threads that carry requests; what waits and hashes is the callers' threads.
 const WORKERS: usize = 2;
@@ -30,7 +30,7 @@ pub(crate) struct Client {
     /// For work that has begun: goes on for minutes.
     works: AmazonS3,
     refusals: Refusals,
-    threads: Threads,
+    threads: Arc<Threads>,
 }
 
 /// What is known of an object.
@@ -68,8 +68,21 @@ impl Client {
             asks: opened.asks,
             works: opened.works,
             refusals: opened.refusals,
-            threads,
+            threads: Arc::new(threads),
         })
+    }
+
+    /// A client of the keys below a name. It shares connections and threads with this one.
+    pub(crate) fn below(&self, name: &str) -> Self {
+        let prefix = self.key(name);
+        Self {
+            url: BucketUrl { prefix: prefix.to_string(), ..self.url.clone() },
+            prefix,
+            asks: self.asks.clone(),
+            works: self.works.clone(),
+            refusals: self.refusals.clone(),
+            threads: self.threads.clone(),
+        }
     }
 
     pub(crate) fn url(&self) -> &BucketUrl {
@@ -97,7 +110,7 @@ impl Client {
         })
     }
 
-    /// All objects, or those of one id, by key.
+    /// All objects, or those of one id, by key. Log archives are left out, because they have thousands of objects for each day.
     pub(crate) fn list(&self, id: Option<&str>, retry: Retry) -> Result<Vec<Object>, SnapshotError> {
         let store = match retry {
             Retry::Query => &self.asks,
@@ -105,8 +118,20 @@ impl Client {
         };
         let below = id.map_or_else(|| self.prefix.clone(), |id| self.key(id));
         let prefix = (!below.as_ref().is_empty()).then_some(&below);
+        let (archives, mut has_archives) = (self.key(ARCHIVES), false);
+        let before_archives = store.list(prefix).try_take_while(|meta| {
+            has_archives = id.is_none() && meta.location.prefix_matches(&archives);
+            std::future::ready(Ok(!has_archives))
+        });
         let metas: Vec<ObjectMeta> =
-            self.run("listing", id.unwrap_or_default(), store.list(prefix).try_collect())?;
+            self.run("listing", id.unwrap_or_default(), before_archives.try_collect())?;
+        if has_archives {
+            let mut objects = Vec::new();
+            for child in self.children()?.iter().filter(|child| *child != ARCHIVES) {
+                objects.extend(self.list(Some(child), retry)?);
+            }
+            return Ok(objects);
+        }
         let mut objects: Vec<Object> = metas
             .into_iter()
             .filter_map(|meta| {
@@ -118,6 +143,14 @@ impl Client {
             .collect();
         objects.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(objects)
+    }
+
+    /// The distinct first parts of all keys.
+    pub(crate) fn children(&self) -> Result<Vec<String>, SnapshotError> {
+        let prefix = (!self.prefix.as_ref().is_empty()).then_some(&self.prefix);
+        let found = self.run("listing", "", self.asks.list_with_delimiter(prefix))?;
+        let keys = found.common_prefixes.iter().chain(found.objects.iter().map(|object| &object.location));
+        Ok(keys.filter_map(|key| key.filename().map(str::to_owned)).collect())
     }
 
     /// A whole object, if it is not longer than it may be.
@@ -140,6 +173,11 @@ impl Client {
 
     pub(crate) fn put(&self, name: &str, bytes: impl Into<PutPayload>) -> Result<(), SnapshotError> {
         self.run("writing", name, self.works.put(&self.key(name), bytes.into())).map(drop)
+    }
+
+    /// Like [`put`](Self::put), but gives up after seconds, for a caller that tries again by itself.
+    pub(crate) fn put_briefly(&self, name: &str, bytes: Vec<u8>) -> Result<(), SnapshotError> {
+        self.run("writing", name, self.asks.put(&self.key(name), bytes.into())).map(drop)
     }
 
     /// Removes objects; that one is not there is no error.

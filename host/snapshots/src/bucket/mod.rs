@@ -14,6 +14,7 @@
 
 mod client;
 mod leftover;
+mod objects;
 mod refusal;
 mod settings;
 mod source;
@@ -31,7 +32,7 @@ use self::{
     source::BucketSource,
 };
 use crate::{
-    AwsVariables, Progress, Snapshot, SnapshotError,
+    AwsVariables, Objects, Progress, Snapshot, SnapshotError,
     error::damaged,
     files, id,
     location::BucketUrl,
@@ -105,6 +106,14 @@ fn is_whole(objects: &BTreeMap<String, client::Object>) -> bool {
 impl Shelf for Bucket {
     fn name(&self) -> String {
         self.client.url().to_string()
+    }
+
+    fn below(&self, name: &str) -> Arc<dyn Shelf> {
+        Arc::new(Self { client: Arc::new(self.client.below(name)), scratch: self.scratch.clone() })
+    }
+
+    fn objects(&self) -> &dyn Objects {
+        &*self.client
     }
 
     fn ids(&self) -> Result<Vec<String>, SnapshotError> {

@@ -12,7 +12,11 @@ use crate::{SnapshotError, error::damaged};
 /// A message is not longer.
 const MAX_DETAIL: usize = 300;
 
+/// The detail of the error for an object that does not exist.
+pub(super) const MISSING: &str = "it is missing";
+
 /// What is needed to explain.
+#[derive(Clone)]
 pub(super) struct Refusals {
     pub bucket: String,
     /// What people call the server.
@@ -57,7 +61,7 @@ impl Refusals {
         let detail = self.clean(&detail);
         match code {
             "NoSuchBucket" => return SnapshotError::NoBucket { bucket: self.bucket.clone(), server },
-            "NoSuchKey" => return damaged(target, "it is missing"),
+            "NoSuchKey" => return damaged(target, MISSING),
             // The last is versitygw's word for the first.
             "InvalidAccessKeyId"
             | "SignatureDoesNotMatch"
@@ -73,7 +77,7 @@ impl Refusals {
         }
         let (what, server) = (format!("{what} {target}"), self.server.clone());
         match error {
-            object_store::Error::NotFound { .. } => damaged(target, "it is missing"),
+            object_store::Error::NotFound { .. } => damaged(target, MISSING),
             object_store::Error::Unauthenticated { .. } => SnapshotError::Credentials { server, detail },
             object_store::Error::PermissionDenied { .. } => SnapshotError::Denied { what, detail },
             _ => SnapshotError::Server { what, server, detail },

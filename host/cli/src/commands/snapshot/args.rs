@@ -87,18 +87,25 @@ pub(crate) enum SnapshotCommand {
         #[arg(long)]
         verify: bool,
     },
-    /// Replace the data of a stopped node with a snapshot
+    /// Replace the data of a stopped node with a snapshot, or with the state at a past time
     ///
     /// The node keeps its identity, and fetches later writes from its peers. An interrupted restore leaves the old data or the new.
     #[command(after_help = "Examples:\n  \
         numax snapshot restore latest --data ./data\n  \
         numax snapshot restore 20261122T2205 --data ./data\n  \
         numax snapshot restore ./peer/snapshots/latest --data ./new\n  \
-        numax snapshot restore s3://backups/node-1/latest --data ./new")]
+        numax snapshot restore s3://backups/node-1/latest --data ./new\n  \
+        numax snapshot restore --at 2026-11-22T22:05:00Z --snapshots s3://backups/shop --data ./new")]
     Restore {
         /// Snapshot id, a prefix of it, or `latest`; also DIR/ID or s3://BUCKET/PREFIX/ID
-        #[arg(value_name = "ID")]
-        id: String,
+        #[arg(value_name = "ID", required_unless_present = "at")]
+        id: Option<String>,
+        /// Restore the state at this time from the log archive: RFC 3339, a form such as "10m ago", or `latest`
+        #[arg(long, value_name = "TIME", conflicts_with = "id")]
+        at: Option<String>,
+        /// With --at: use the archive of the node whose id begins with this [default: this node's, or else the most recent]
+        #[arg(long, value_name = "NODE", requires = "at", conflicts_with = "id")]
+        from: Option<String>,
         #[command(flatten)]
         place: Place,
         /// Storage engine: redb, fjall, sled [default: the datastore's, or for a new datastore the snapshot's]

@@ -1,6 +1,7 @@
 //! `numax snapshot`: making, listing, putting back, packing and unpacking snapshots of a datastore on disk.
 
 mod args;
+mod restore_at;
 
 use std::path::Path;
 
@@ -25,8 +26,11 @@ pub(crate) fn run(args: &SnapshotArgs) -> Result<(), Failure> {
     match &args.command {
         SnapshotCommand::Create { place, remote } => create(place, remote),
         SnapshotCommand::List { place, remote, verify } => list(place, remote, *verify),
-        SnapshotCommand::Restore { id, place, storage, other_cluster } => {
-            restore(id, place, storage.as_deref(), *other_cluster)
+        SnapshotCommand::Restore { at: Some(at), from, place, storage, other_cluster, .. } => {
+            restore_at::run(at, from.as_deref(), place, storage.as_deref(), *other_cluster)
+        }
+        SnapshotCommand::Restore { id, place, storage, other_cluster, .. } => {
+            restore(id.as_deref().unwrap_or_default(), place, storage.as_deref(), *other_cluster)
         }
         SnapshotCommand::Export { id, file, place } => export(id, file, place),
         SnapshotCommand::Import { file, place, storage } => import(file, place, storage.as_deref()),

@@ -1,0 +1,172 @@
+//! Which times an archive covers, and that each of them is restored exactly.
+
+use numax_crdt::VersionVector;
+use numax_replica::CoreConfig;
+use numax_snapshots::CreateOptions;
+
+use super::*;
+use crate::archive::{Choice, Copied};
+
+#[test]
+fn a_restore_equals_the_datastore_at_that_time_across_snapshots_and_a_restart() {
+    let (world, mut moments) = (World::new(), Vec::new());
+    for _ in 0..2 {
+        let node = world.start(1);
+        for number in 0..25 {
+            moments.push((node.write(), node.replica.state_hash().unwrap()));
+            if number % 4 == 0 {
+                node.archive();
+            }
+        }
+        node.close();
+    }
+    assert_eq!(periods(&world.location, 1).len(), 1);
+    assert!(world.archive_dir(1).join("000003").is_dir(), "the log was long enough for several snapshots");
+    for (number, (at_ms, hash)) in moments.iter().enumerate().step_by(7) {
+        assert_eq!(state_at(&world.location, 1, *at_ms).unwrap(), (number as u64 + 1, *hash));
+        assert_eq!(state_at(&world.location, 1, at_ms - 1).unwrap().0, number as u64);
+    }
+    assert!(state_at(&world.location, 1, START_MS).unwrap_err().to_string().contains("before the history"));
+}
+
+#[test]
+fn a_batch_that_arrives_after_later_snapshots_counts_from_its_own_time() {
+    let world = World::new();
+    let (node, peer) = (world.start(1), world.start(2));
+    let written = peer.write();
+    for _ in 0..30 {
+        node.write();
+        node.archive();
+    }
+    let page = peer.replica.batches_after(&VersionVector::new(), None, 1 << 20).unwrap();
+    assert_eq!(block_on(node.replica.ingest(page.batches)).unwrap().applied, 1);
+    node.archive();
+    assert_eq!(state_at(&world.location, 1, written).unwrap(), (1, peer.replica.state_hash().unwrap()));
+}
+
+#[test]
+fn a_restore_starts_a_new_period_and_the_old_one_stays_readable() {
+    let world = World::new();
+    let node = world.start(1);
+    let (first, second) = (node.write(), node.write());
+    node.archive();
+    node.close();
+    restore(&world.location, 1, first, &world.datastore(1), 1).unwrap();
+    world.clocks.pass(HOUR_MS);
+    let node = world.start(1);
+    let (restarted, third) = (world.clocks.now(), node.write());
+    node.archive();
+    let [old, new] = periods(&world.location, 1)[..] else { unreachable!("there are two periods") };
+    assert_eq!((old.to_ms, new.from_ms), (second + 1000, restarted));
+    let counts = [second, restarted, third].map(|at_ms| state_at(&world.location, 1, at_ms).unwrap().0);
+    assert_eq!(counts, [2, 1, 2]);
+    assert!(state_at(&world.location, 1, restarted - 1).unwrap_err().to_string().contains("gap"));
+}
+
+#[test]
+fn rows_that_bypass_the_log_leave_a_gap_from_the_last_archived_write() {
+    let world = World::new();
+    let node = world.start(1);
+    let last = node.write();
+    node.archive();
+    let peer = world.start(2);
+    let page = node.replica.batches_after(&VersionVector::new(), None, 1 << 20).unwrap();
+    block_on(peer.replica.ingest(page.batches)).unwrap();
+    let missed = peer.write();
+    node.archive();
+    node.close();
+    let snapshot = world.location.create(&peer.replica, &CreateOptions::default(), &quiet).unwrap();
+    let options = RestoreOptions { node: id(1), engine: None, cluster: None, other_cluster: false };
+    snapshot.restore(&world.datastore(1), &options, &quiet).unwrap();
+    let _node = world.start(1);
+    assert_eq!(periods(&world.location, 1)[0].to_ms, last);
+    assert!(state_at(&world.location, 1, missed).unwrap_err().to_string().contains("gap"));
+    assert_eq!(state_at(&world.location, 1, world.clocks.now()).unwrap().0, 2);
+}
+
+/// Writes many times the log's budget between two copies. Returns the number of periods afterwards.
+fn periods_after_a_burst(keeps_hold: bool) -> usize {
+    let world = World::new();
+    let core = CoreConfig {
+        segment_bytes: 2_000,
+        op_log_budget: 4_000,
+        flush_interval: Duration::from_millis(5),
+        ..CoreConfig::new(id(1))
+    };
+    let config = ReplicaConfig { core, ..ReplicaConfig::new(world.datastore(1), id(1)) };
+    let node = Node::with(config, &world.location, &world.clocks);
+    node.archive();
+    if !keeps_hold {
+        node.replica.hold_log(None);
+    }
+    let held = node.replica.readable_position();
+    (0..300).for_each(|_| _ = node.write());
+    node.replica.view().unwrap();
+    for _ in 0..if keeps_hold { 30 } else { 6000 } {
+        if node.replica.log_start_position() > held {
+            break;
+        }
+        node.write();
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    assert_eq!(node.writer.copy().unwrap() == Copied::NeedsSnapshot, !keeps_hold);
+    node.archive();
+    let all = periods(&world.location, 1);
+    let end = state_at(&world.location, 1, all.last().unwrap().to_ms).unwrap();
+    assert_eq!(end.1, node.replica.state_hash().unwrap());
+    all.len()
+}
+
+#[test]
+fn the_log_is_not_trimmed_before_it_is_copied() {
+    assert_eq!(periods_after_a_burst(true), 1);
+}
+
+#[test]
+fn log_that_was_trimmed_anyway_is_a_gap_that_a_snapshot_ends() {
+    assert_eq!(periods_after_a_burst(false), 2);
+}
+
+#[test]
+fn nodes_share_a_location_with_each_other_and_with_ordinary_snapshots() {
+    let world = World::new();
+    let (one, two) = (world.start(1), world.start(2));
+    let both = one.write();
+    one.archive();
+    let error = Archive::choose(&world.location, &Choice::default()).unwrap_err().to_string();
+    assert!(error.contains("unrelated nodes; choose one with --from"), "{error}");
+    let page = one.replica.batches_after(&VersionVector::new(), None, 1 << 20).unwrap();
+    block_on(two.replica.ingest(page.batches)).unwrap();
+    two.archive();
+    let only_two = world.clocks.now();
+    let ordinary = world.location.create(&one.replica, &CreateOptions::default(), &quiet).unwrap();
+    assert_eq!(world.location.list().unwrap().len(), 1);
+    assert_eq!(world.location.prune(0, None).unwrap(), [ordinary.manifest().id.clone()]);
+    assert_eq!(state_at(&world.location, 1, both).unwrap().0, 1);
+
+    let choose = |choice| Archive::choose(&world.location, &choice).map(|archive| archive.node());
+    let at = |at_ms| Choice { at_ms: Some(at_ms), ..Choice::default() };
+    assert_eq!(choose(at(both)).unwrap(), id(2), "it reaches further");
+    assert_eq!(choose(Choice { node: Some(id(1)), ..at(both) }).unwrap(), id(1));
+    assert_eq!(choose(Choice { node: Some(id(1)), ..at(only_two) }).unwrap(), id(2));
+    assert_eq!(choose(Choice { from: Some("0101"), ..at(both) }).unwrap(), id(1));
+    for (choice, words) in [
+        (Choice { from: Some("0"), ..at(both) }, "exactly one of the nodes"),
+        (Choice { from: Some("0101"), ..at(only_two) }, "node 01010101: 2023-11-14T22:13:21.000Z to"),
+        (at(START_MS), "no archive in"),
+    ] {
+        let error = choose(choice).unwrap_err().to_string();
+        assert!(error.contains(words), "{error}");
+    }
+}
+
+#[test]
+fn a_writer_stops_when_a_copy_of_its_datastore_takes_the_archive_over() {
+    let world = World::new();
+    let node = world.start(1);
+    writer(&node.replica, &world.location, &world.clocks).copy().unwrap();
+    let before = files(&world.archive_dir(1));
+    node.write();
+    assert!(matches!(node.writer.copy(), Err(ArchiveError::OtherWriter { .. })));
+    assert!(files(&world.archive_dir(1)) == before);
+}

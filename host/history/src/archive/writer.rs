@@ -1,0 +1,333 @@
+//! Writes one node's archive: copies the log, takes snapshots and prunes.
+//!
+//! Every step reads the index, changes it and writes it back. A step that fails at any point can therefore be repeated.
+
+use std::{
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use numax_crdt::BatchHeader;
+use numax_replica::{LogPage, Read, Replica, Told, at_rest::StateView};
+use numax_snapshots::{CreateOptions, Repository};
+
+use super::{
+    ArchiveError, Period,
+    index::{Index, Span, Token, folder_of},
+    log_file, prune,
+    reader::periods,
+    schedule::{Schedule, millis},
+};
+
+/// The settings of a [`Writer`].
+#[derive(Clone)]
+pub struct WriterOptions {
+    /// When snapshots are taken and pruned.
+    pub schedule: Schedule,
+    /// The node's cluster, if it has one.
+    pub cluster: Option<String>,
+    /// A monotonic clock that starts at zero with the writer.
+    pub uptime: Arc<dyn Fn() -> Duration + Send + Sync>,
+}
+
+/// The outcome of [`Writer::copy`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Copied {
+    /// The archive has the log up to this position.
+    All(u64),
+    /// One file was written, and the log has more.
+    Part,
+    /// Nothing was copied, because the log does not continue the archive. [`Writer::snapshot`] starts a new period.
+    NeedsSnapshot,
+    /// Nothing was copied, because a state transfer is replacing the rows.
+    InTransfer,
+}
+
+/// The writer of a datastore's archive. One thread may copy while another takes snapshots and prunes. All calls block.
+pub struct Writer {
+    replica: Replica,
+    folder: Repository,
+    options: WriterOptions,
+    token: Token,
+    /// Held from reading the index to writing it.
+    session: Mutex<Session>,
+    /// The index as it was last read or written.
+    known: Mutex<Option<Index>>,
+}
+
+#[derive(Default)]
+struct Session {
+    /// [`Index::uptime_ms`] when this writer first read the index.
+    earlier_uptime_ms: Option<u64>,
+    has_written: bool,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Writer {
+    /// A writer for a snapshot folder or bucket. It does not block.
+    #[must_use]
+    pub fn new(replica: Replica, location: &Repository, options: WriterOptions) -> Self {
+        let unique = format!("{} {} {:?}", replica.node(), std::process::id(), std::time::SystemTime::now());
+        let mut token = Token::default();
+        blake3::Hasher::new().update(unique.as_bytes()).finalize_xof().fill(&mut token);
+        let folder = folder_of(location, replica.node());
+        Self { replica, folder, options, token, session: Mutex::default(), known: Mutex::default() }
+    }
+
+    /// Keeps the whole log from being trimmed, within the limits of [`Replica::hold_log`]. Each copy releases what it has copied.
+    pub fn hold_log(&self) {
+        self.replica.hold_log(Some(self.replica.log_start_position()));
+    }
+
+    /// The periods that the archive covered after the last step. It does not block.
+    #[must_use]
+    pub fn periods(&self) -> Vec<Period> {
+        lock(&self.known).as_ref().map(periods).unwrap_or_default()
+    }
+
+    /// Whether the last of the [`periods`](Self::periods) still receives the log. If not, a gap is growing.
+    #[must_use]
+    pub fn is_current(&self) -> bool {
+        let known = lock(&self.known);
+        let last = known.as_ref().and_then(|index| index.runs().last()?.last());
+        last.is_some_and(|span| !span.is_cut)
+    }
+
+    /// Whether the archive needed a snapshot after the last step.
+    #[must_use]
+    pub fn is_snapshot_due(&self) -> bool {
+        lock(&self.known)
+            .as_ref()
+            .is_some_and(|index| self.options.schedule.is_snapshot_due(index, self.now_ms()))
+    }
+
+    /// Whether the archive had something to prune after the last step.
+    #[must_use]
+    pub fn is_pruning_due(&self) -> bool {
+        lock(&self.known).as_ref().is_some_and(|index| {
+            !index.pruned.is_empty() || self.options.schedule.expired(index, self.now_ms()) > 0
+        })
+    }
+
+    /// Copies the whole log, and takes a snapshot and prunes if those are due.
+    ///
+    /// # Errors
+    /// Those of the steps.
+    pub fn catch_up(&self) -> Result<(), ArchiveError> {
+        while self.copy()? == Copied::Part {}
+        if self.is_snapshot_due() {
+            self.snapshot()?;
+        }
+        if self.is_pruning_due() { self.prune() } else { Ok(()) }
+    }
+
+    /// Copies the batches that the archive lacks, at most one file of them.
+    ///
+    /// # Errors
+    /// The log or the index cannot be read, or the location cannot be written.
+    pub fn copy(&self) -> Result<Copied, ArchiveError> {
+        let (copied, hold) = self.update(|index| self.copy_into(index))?;
+        if let Some(position) = hold {
+            self.replica.hold_log(Some(position));
+        }
+        Ok(copied)
+    }
+
+    /// Starts a new span with a snapshot of the current rows. It does nothing during a state transfer. Takes long.
+    ///
+    /// # Errors
+    /// The rows cannot be read, or the location cannot be written.
+    pub fn snapshot(&self) -> Result<(), ArchiveError> {
+        let Some((span, rows)) = self.update(|index| self.begin_span(index))? else { return Ok(()) };
+        let options =
+            CreateOptions { engine: Some(self.replica.engine()), cluster: self.options.cluster.clone() };
+        let (folder, is_closed) = (span.folder(&self.folder), || self.replica.is_closed());
+        let snapshot = folder.create_until(&rows, self.replica.node(), span.from_ms, &options, &is_closed)?;
+        drop(rows);
+        self.update(|index| {
+            let is_same = |other: &&mut Span| (other.number, other.from_ms) == (span.number, span.from_ms);
+            if let Some(span) = index.spans.iter_mut().find(is_same) {
+                span.snapshot = Some(snapshot.manifest().id.clone());
+                span.row_bytes = snapshot.manifest().row_bytes;
+            }
+            Ok(())
+        })
+    }
+
+    /// Removes the spans that the period no longer needs.
+    ///
+    /// # Errors
+    /// The index cannot be updated, or a file cannot be removed. The next call continues.
+    pub fn prune(&self) -> Result<(), ArchiveError> {
+        // Readers stop seeing the spans before their files go.
+        let (archive, pruned) = self.update(|index| {
+            let expired = self.options.schedule.expired(index, self.now_ms());
+            index.pruned.extend(index.spans.drain(..expired));
+            Ok((index.id, index.pruned.clone()))
+        })?;
+        for span in &pruned {
+            prune::remove(&self.folder, archive, self.replica.node(), span)?;
+        }
+        self.update(|index| {
+            index.pruned.retain(|span| !pruned.contains(span));
+            Ok(())
+        })
+    }
+
+    /// The datastore's time. No write of this node is dated later, even after the wall clock was set back.
+    fn now_ms(&self) -> u64 {
+        self.replica.clock_lead_ms().saturating_add(self.replica.now_ms())
+    }
+
+    /// Reads the index, lets `change` change it, and writes it.
+    fn update<T>(
+        &self,
+        change: impl FnOnce(&mut Index) -> Result<T, ArchiveError>,
+    ) -> Result<T, ArchiveError> {
+        let mut session = lock(&self.session);
+        let mut index = match Index::load(&self.folder, self.replica.node())? {
+            Some(index) if session.has_written && index.writer != self.token => {
+                return Err(ArchiveError::OtherWriter { place: self.folder.to_string() });
+            }
+            Some(index) => index,
+            None => Index::new(self.replica.node(), self.token),
+        };
+        let earlier = *session.earlier_uptime_ms.get_or_insert(index.uptime_ms);
+        index.uptime_ms = earlier.saturating_add(millis((self.options.uptime)()));
+        index.writer = self.token;
+        index.cluster.clone_from(&self.options.cluster);
+        // Pruning must become due even if the change fails, because it may free the space that the change needs.
+        *lock(&self.known) = Some(index.clone());
+        let result = change(&mut index)?;
+        index.store(&self.folder)?;
+        session.has_written = true;
+        *lock(&self.known) = Some(index);
+        Ok(result)
+    }
+
+    /// Also returns the log position from which the archive still needs the log, if that has changed.
+    fn copy_into(&self, index: &mut Index) -> Result<(Copied, Option<u64>), ArchiveError> {
+        if self.replica.transfer_state().is_some() {
+            return Ok((Copied::InTransfer, None));
+        }
+        let (began_ms, position) = (self.now_ms(), self.replica.readable_position());
+        let (archive, generation) = (index.id, self.replica.generation());
+        let is_replaced = std::mem::replace(&mut index.generation, generation) != generation;
+        let Some(span) = index.open_span() else { return Ok((Copied::NeedsSnapshot, Some(position))) };
+        // After a restore or a power cut, the archive can have batches that the datastore has lost.
+        if !self.replica.paused(|now| now.vector.covers_vector(&span.end)) {
+            span.is_cut = true;
+            return Ok((Copied::NeedsSnapshot, Some(position)));
+        }
+        let Some(page) = self.read_log(span)? else {
+            // A transfer that has just begun may still be abandoned.
+            if self.replica.transfer_state().is_some() {
+                return Ok((Copied::InTransfer, None));
+            }
+            if is_replaced || self.replica.generation() != generation {
+                // The transfer has brought writes from before the last copy, which the log never had.
+                span.to_ms = span.latest_ms;
+            }
+            span.is_cut = true;
+            return Ok((Copied::NeedsSnapshot, Some(position)));
+        };
+        self.append(archive, span, &page.batches)?;
+        span.to_ms =
+            if page.next.is_none() { span.latest_ms.max(began_ms) } else { span.latest_ms.max(span.to_ms) };
+        Ok(match page.next {
+            None => (Copied::All(position), Some(position)),
+            Some(next) => (Copied::Part, Some(next)),
+        })
+    }
+
+    /// The next batches after a span. None if the log no longer has them.
+    fn read_log(&self, span: &Span) -> Result<Option<LogPage>, ArchiveError> {
+        let mut cursor = None;
+        loop {
+            let read = Read::Log { after: span.end.clone(), cursor, max_bytes: log_file::TARGET_BYTES };
+            let Told::Log(page) = self.replica.read(read).map_err(ArchiveError::Datastore)? else {
+                return Err(ArchiveError::datastore("it answered another request"));
+            };
+            let Some(page) = page else { return Ok(None) };
+            let continues = |batch| BatchHeader::peek(batch).is_ok_and(|it| it.missing(&span.end).is_none());
+            if page.next.is_none() || page.batches.iter().any(continues) {
+                return Ok(Some(page));
+            }
+            cursor = page.next;
+        }
+    }
+
+    /// Writes the next log file of a span.
+    fn append(&self, archive: Token, span: &mut Span, batches: &[Bytes]) -> Result<(), ArchiveError> {
+        let (now_ms, mut taken) = (self.now_ms(), Vec::with_capacity(batches.len()));
+        for batch in batches {
+            let header = BatchHeader::peek(batch).map_err(ArchiveError::datastore)?;
+            // An abandoned state transfer leaves batches in the log that come again once their dependencies are there.
+            if span.end.covers(header.dot()) || header.missing(&span.end).is_some() {
+                continue;
+            }
+            let ms = header.hlc.ms();
+            span.end.set_max(header.origin, header.seq);
+            span.earliest_ms = Some(span.earliest_ms.map_or(ms, |earliest| earliest.min(ms)));
+            span.latest_ms = span.latest_ms.max(ms.min(now_ms));
+            span.bytes += batch.len() as u64;
+            taken.push(batch.clone());
+        }
+        if taken.is_empty() {
+            return Ok(());
+        }
+        let (folder, file) = (span.folder(&self.folder), span.file(archive, span.files));
+        let content = file.encode(&taken)?;
+        folder.objects().check_room(content.len() as u64)?;
+        folder.objects().write(&file.name(), content)?;
+        span.files += 1;
+        span.batches += taken.len() as u64;
+        Ok(())
+    }
+
+    /// Adds a span for the current rows, and returns it with a view of them.
+    fn begin_span(&self, index: &mut Index) -> Result<Option<(Span, StateView)>, ArchiveError> {
+        let row_bytes =
+            index.spans.iter().rev().find(|span| span.snapshot.is_some()).map(|span| span.row_bytes);
+        self.folder.objects().check_room(row_bytes.unwrap_or(0))?;
+        // The copy finds out whether the log still continues the archive.
+        if self.copy_into(index)?.0 == Copied::InTransfer {
+            return Ok(None);
+        }
+        let rows = self.replica.view().map_err(ArchiveError::datastore)?;
+        let from_ms = self.now_ms();
+        let before = index.open_span().cloned();
+        let last = index.spans.iter().chain(&index.pruned).map(|span| span.number).max();
+        let mut number = last.unwrap_or(0) + 1;
+        // Failed attempts reuse their span if it has no log, so that the index does not grow.
+        if let Some(empty) = index.spans.pop_if(|span| span.snapshot.is_none() && span.files == 0) {
+            number = empty.number;
+            if empty.is_cut
+                && let Some(earlier) = index.spans.last_mut()
+            {
+                earlier.is_cut = true;
+            }
+        }
+        let (end, to_ms, latest_ms) = match before {
+            Some(before) => (before.end, before.to_ms, before.latest_ms),
+            None => (rows.vector().clone(), from_ms, from_ms),
+        };
+        let span = Span {
+            number,
+            from_ms,
+            uptime_ms: index.uptime_ms,
+            generation: index.generation,
+            start: rows.vector().clone(),
+            end,
+            to_ms,
+            latest_ms,
+            ..Span::default()
+        };
+        index.spans.push(span.clone());
+        Ok(Some((span, rows)))
+    }
+}
