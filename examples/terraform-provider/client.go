@@ -12,6 +12,8 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
+	"os/exec"
 	"strings"
 	"time"
 )
@@ -23,6 +25,7 @@ const requestTimeout = 15 * time.Minute
 type client struct {
 	baseURL string
 	token   string
+	caCert  string
 	http    *http.Client
 }
 
@@ -71,6 +74,7 @@ func newClient(endpoint, token, caCert string) (*client, error) {
 	return &client{
 		baseURL: strings.TrimSuffix(strings.TrimRight(endpoint, "/"), "/api/v1") + "/api/v1/",
 		token:   token,
+		caCert:  caCert,
 		http: &http.Client{
 			Transport: transport,
 			Timeout:   requestTimeout,
@@ -112,6 +116,29 @@ func (c *client) call(ctx context.Context, method, route string, body requestBod
 
 func (c *client) get(ctx context.Context, route string, result any) error {
 	return c.call(ctx, http.MethodGet, route, requestBody{}, result)
+}
+
+// runProgram runs a command of the numax program against the node. The token is not on its command line.
+func (c *client) runProgram(ctx context.Context, command string, flags []string, operand string) error {
+	arguments := append([]string{command, "--node=" + strings.TrimSuffix(c.baseURL, "/api/v1/")}, flags...)
+	if c.caCert != "" {
+		file, err := os.CreateTemp("", "numax-ca-*.pem")
+		if err != nil {
+			return err
+		}
+		defer os.Remove(file.Name())
+		_, err = file.WriteString(c.caCert)
+		if err := errors.Join(err, file.Close()); err != nil {
+			return err
+		}
+		arguments = append(arguments, "--ca-file="+file.Name())
+	}
+	program := exec.CommandContext(ctx, "numax", append(arguments, "--", operand)...)
+	program.Env = append(os.Environ(), "NX_API_TOKEN="+c.token)
+	if output, err := program.CombinedOutput(); err != nil {
+		return fmt.Errorf("numax %s: %w\n%s", command, err, output)
+	}
+	return nil
 }
 
 // delete also succeeds if the object is already gone.

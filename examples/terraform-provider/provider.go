@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 )
 
-// numaxProvider manages one node. A cluster uses one provider alias per node.
+// numaxProvider connects to one node. Releases reach the rest of its cluster from there.
 type numaxProvider struct{}
 
 type providerModel struct {
@@ -65,7 +65,7 @@ func (numaxProvider) Configure(ctx context.Context, req provider.ConfigureReques
 }
 
 func (numaxProvider) Resources(context.Context) []func() resource.Resource {
-	return []func() resource.Resource{newModuleResource, newPeerResource}
+	return []func() resource.Resource{newModuleResource, newPeerResource, newReleaseResource}
 }
 
 func (numaxProvider) DataSources(context.Context) []func() datasource.DataSource {

@@ -9,6 +9,8 @@ storage:
   className: fast
 api:
   tokenSecret: shop-api
+releases:
+  variablesSecret: shop-variables
 config: |
   [[module]]
   path = "/app/app.wasm"

@@ -32,6 +32,13 @@ api:
   # A Secret with the key `token`. It turns on the management API at 127.0.0.1:9102, for `kubectl port-forward`.
   tokenSecret: ""
 
+releases:
+  # The ids that `numax policy keygen` prints. The nodes run what `numax deploy --cluster` signs with these keys,
+  # so the image needs no module. This list replaces policy.trusted_keys in `config`.
+  trustedKeys: []
+  # A Secret with the variables that modules name, as NAME or MODULE.NAME. A changed value reloads the module.
+  variablesSecret: ""
+
 # The text of numax.toml. The chart overrides names, voters, addresses, discovery, TLS, storage.path and run.shutdown_timeout.
 config: ""
 

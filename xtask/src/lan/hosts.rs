@@ -44,11 +44,15 @@ impl Lan {
         self.home.path().join(format!("host{host}"))
     }
 
+    /// A value for `PATH` that finds the program under test.
+    pub fn path(&self) -> String {
+        format!("{}:{}", self.home.path().display(), std::env::var("PATH").unwrap_or_default())
+    }
+
     fn command(&self, host: u8, line: &str) -> Command {
-        let path = format!("{}:{}", self.home.path().display(), std::env::var("PATH").unwrap_or_default());
         let mut command = network::on(host, "sh");
         command.args(["-c", line]).current_dir(self.folder(host)).stdin(Stdio::null());
-        command.env("PATH", path).env("XDG_DATA_HOME", self.home.path().join("user-data"));
+        command.env("PATH", self.path()).env("XDG_DATA_HOME", self.home.path().join("user-data"));
         command
     }
 

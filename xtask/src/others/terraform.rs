@@ -52,11 +52,7 @@ pub fn lifecycle() -> Result<()> {
     let folder = lan.folder(1);
     (1..=2).try_for_each(|host| lan.certify(host).map(drop))?;
     let _nodes = [managed::start(&lan, "--listen 0.0.0.0:9000")?, lan.node(2, "")?];
-    for file in ["main.tf", "dev.tfrc"] {
-        fs::copy(shell::root().join(EXAMPLE).join(file), folder.join(file))?;
-    }
-    fs::create_dir(folder.join("bin"))?;
-    fs::copy(tools().join(PROVIDER), folder.join("bin").join(PROVIDER))?;
+    install(&lan, "main.tf")?;
     fs::write(folder.join("terraform.tfvars"), "component = \"app.wasm\"\npeers = [\"10.0.0.2:9000\"]\n")?;
 
     apply(&lan, "2 added, 0 changed, 0 destroyed")?;
@@ -73,6 +69,55 @@ pub fn lifecycle() -> Result<()> {
         let left = managed::get(&lan, route)?;
         ensure!(left == json!([]), "destroy left {route}: {left}");
     }
+    Ok(())
+}
+
+/// Runs `release/main.tf` against one of two nodes.
+pub fn release() -> Result<()> {
+    let lan = Lan::new(2)?;
+    let folder = lan.folder(1);
+    (1..=2).try_for_each(|host| lan.certify(host).map(drop))?;
+    let id = lan.run(1, "numax policy keygen release.key")?;
+    let flags = format!("--listen 0.0.0.0:9000 --trusted-keys {} --env-file variables", id.trim());
+    (1..=2).try_for_each(|host| fs::write(lan.folder(host).join("variables"), "GREETING=hunter2"))?;
+    let second = format!("numax serve --http 0.0.0.0:8080 --peer 10.0.0.1:9000 {flags}");
+    let _nodes = [managed::start(&lan, &flags)?, lan.spawn(2, &second)?];
+    lan.met(2)?;
+    install(&lan, "release/main.tf")?;
+    let values = json!({ "component": "app.wasm", "key_file": "release.key", "variables": ["GREETING"] });
+    fs::write(folder.join("terraform.tfvars.json"), values.to_string())?;
+    let file = folder.join("app.policy.toml");
+    let policy = fs::read_to_string(&file)? + "env = [\"GREETING\"]\n";
+    fs::write(&file, &policy)?;
+
+    apply(&lan, "1 added, 0 changed, 0 destroyed")?;
+    lan.visit(1)?;
+    lan.agree(1..=2, 1)?;
+    ensure!(
+        !fs::read_to_string(folder.join("terraform.tfstate"))?.contains("hunter2"),
+        "the state has a secret"
+    );
+
+    fs::write(&file, policy.replace("demo:*", "other:*"))?;
+    tofu(&lan, "apply -auto-approve", 1, "403")?;
+    lan.agree(1..=2, 1)?;
+    fs::write(&file, policy + "time = true\n")?;
+    apply(&lan, ONE_UPDATE)?;
+    lan.run(1, "numax rollback visits --key release.key")?;
+    tofu(&lan, "plan -detailed-exitcode", 2, "1 to change")?;
+
+    tofu(&lan, "destroy -auto-approve", 0, "1 destroyed")?;
+    lan.until("the removal", 1..=2, |host| Ok(!lan.run(host, "numax modules --json")?.contains("visits")))
+        .map(drop)
+}
+
+/// Copies a configuration of the example and the provider to host 1.
+fn install(lan: &Lan, configuration: &str) -> Result<()> {
+    let (example, folder) = (shell::root().join(EXAMPLE), lan.folder(1));
+    fs::copy(example.join(configuration), folder.join("main.tf"))?;
+    fs::copy(example.join("dev.tfrc"), folder.join("dev.tfrc"))?;
+    fs::create_dir(folder.join("bin"))?;
+    fs::copy(tools().join(PROVIDER), folder.join("bin").join(PROVIDER))?;
     Ok(())
 }
 
@@ -142,6 +187,7 @@ fn tofu(lan: &Lan, arguments: &str, code: i32, expected: &str) -> Result<()> {
         .args(arguments.split(' '))
         .current_dir(lan.folder(1))
         .env("HOME", lan.folder(1))
+        .env("PATH", lan.path())
         .envs([("TF_CLI_CONFIG_FILE", "dev.tfrc"), ("CHECKPOINT_DISABLE", "1"), ("TF_INPUT", "0")])
         .env("NX_API_TOKEN", managed::TOKEN)
         .output()?;

@@ -17,7 +17,7 @@ const KUBERNETES: [&str; 2] = ["1.30", "1.37"];
 /// Runs `helm lint`, checks the manifests against the schemas of Kubernetes, and tries invalid values.
 pub fn check() -> Result<()> {
     shell::run(&mut helm(&["lint", "--strict", "--quiet"])?)?;
-    let manifests = render()?;
+    let manifests = render(&["--set", &format!("releases.trustedKeys={{{}}}", "ab".repeat(32))])?;
     for version in KUBERNETES {
         let mut validate = tools::python()?;
         validate.args(["-m", "kubernetes_validate", "--strict", "--kubernetes-version", version]);
@@ -31,12 +31,14 @@ pub fn check() -> Result<()> {
         ("tls.keysSecret=", "set tls.keysSecret"),
         ("image.repository=", "set image.repository"),
         ("replicaCount=3", "replicaCount"),
+        ("releases.trustedKeys={release.key}", "trustedKeys"),
         ("voters=4", "voters is greater than replicas"),
     ] {
         expect_failure(&mut helm(&["template", RELEASE, "--set", value])?, message)?;
     }
     for (value, rendered) in [
         ("replicas=5", "NX_VOTERS, value: \"shop-0,shop-1,shop-2\"}"),
+        ("releases=null", "kind: StatefulSet"),
         ("voters=1", "NX_VOTERS, value: \"shop-0\"}"),
         ("image.tag=20270103", "shop:20270103\""),
         ("serviceAccountName=backup", "serviceAccountName: \"backup\""),
@@ -48,16 +50,16 @@ pub fn check() -> Result<()> {
     Ok(())
 }
 
-/// The chart's objects with the test values.
-pub fn objects() -> Result<Vec<Value>> {
+/// The chart's objects with the test values and further flags for Helm.
+pub fn objects(flags: &[&str]) -> Result<Vec<Value>> {
     let script = "import json, sys, yaml; print(json.dumps(list(yaml.safe_load_all(open(sys.argv[1])))))";
-    let manifests = render()?;
+    let manifests = render(flags)?;
     Ok(serde_json::from_str(&shell::output(tools::python()?.args(["-c", script]).arg(manifests.path()))?)?)
 }
 
-fn render() -> Result<NamedTempFile> {
+fn render(flags: &[&str]) -> Result<NamedTempFile> {
     let file = NamedTempFile::with_suffix(".yaml")?;
-    fs::write(&file, shell::output(&mut helm(&["template", RELEASE])?)?)?;
+    fs::write(&file, shell::output(helm(&["template", RELEASE])?.args(flags))?)?;
     Ok(file)
 }
 

@@ -27,13 +27,16 @@ pub fn check(numax: &Path, guest: &Path) -> Result<()> {
         bail!(Unavailable(reason));
     }
     // This installs the tools while a registry is still reachable.
-    chart::objects()?;
+    chart::objects(&[])?;
     shell::run(network::isolated(numax, guest)?.args(["release", "--check", "--only", "pods"]))
 }
 
-/// The pods find each other, pass their probes and replicate. A killed pod rejoins with a renewed certificate.
+/// The pods find each other, pass their probes, run a release and replicate. A killed pod rejoins with a renewed certificate.
 pub fn form_a_cluster() -> Result<()> {
-    let objects = chart::objects()?;
+    let lan = Lan::new(CONTROL)?;
+    let key = lan.run(1, "numax policy keygen release.key")?;
+    let trusted_keys = format!("releases.trustedKeys={{{}}}", key.trim());
+    let objects = chart::objects(&["--set", "config=", "--set-string", &trusted_keys])?;
     let find = |kind: &str, name: &str| {
         let found =
             objects.iter().find(|object| object["kind"] == kind && object["metadata"]["name"] == name);
@@ -41,7 +44,6 @@ pub fn form_a_cluster() -> Result<()> {
     };
     let set = &find("StatefulSet", RELEASE)?["spec"];
     ensure!(set["replicas"] == PODS, "the chart should start {PODS} pods");
-    let lan = Lan::new(CONTROL)?;
     let _dns = serve_dns(&lan, find("Service", text(&set["serviceName"])?)?, &set["template"])?;
 
     let control = lan.folder(CONTROL);
@@ -52,9 +54,9 @@ pub fn form_a_cluster() -> Result<()> {
     )?;
     fs::copy(shell::root().join("deploy/helm/certificates.sh"), control.join("certificates.sh"))?;
     let secrets = format!(
-        "set -e; mkdir admin {RELEASE}-api; numax ca init admin/ca
+        "set -e; mkdir admin {RELEASE}-api {RELEASE}-variables; numax ca init admin/ca
          ln -s admin/{RELEASE}/keys {RELEASE}-keys; ln -s admin/{RELEASE}/certificates {RELEASE}-certificates
-         echo a-token-for-this-test >{RELEASE}-api/token"
+         echo a-token-for-this-test >{RELEASE}-api/token; echo hello >{RELEASE}-variables/app.GREETING"
     );
     lan.run(CONTROL, &secrets)?;
     let issue_certificates =
@@ -64,12 +66,15 @@ pub fn form_a_cluster() -> Result<()> {
     let spec = &set["template"]["spec"];
     let mut pods = (1..=PODS).map(|host| start(&lan, host, spec)).collect::<Result<Vec<_>>>()?;
     wait_for_probes(&lan, &spec["containers"][0])?;
-    (1..=PODS).try_for_each(|host| lan.visit(host))?;
-    lan.agree(1..=PODS, 3)?;
     let api = format!("--node http://127.0.0.1:9102 --token-file ../host{CONTROL}/{RELEASE}-api/token");
     let peers = |host| lan.run(host, &format!("numax peers {api}"));
     lan.until("two peers", 1..=PODS, |host| Ok(peers(host)?.matches("alive").count() == 2))?;
     eprint!("{}", peers(1)?);
+    lan.run(1, r#"echo 'env = ["GREETING"]' >>app.policy.toml"#)?;
+    lan.run(1, &format!("numax deploy app.wasm --cluster --key release.key --env GREETING {api}"))?;
+    lan.agree(1..=PODS, 0)?;
+    (1..=PODS).try_for_each(|host| lan.visit(host))?;
+    lan.agree(1..=PODS, 3)?;
 
     drop(pods.pop());
     lan.visit(1)?;
@@ -112,8 +117,7 @@ fn start(lan: &Lan, host: u8, spec: &Value) -> Result<Process> {
     let (container, security) = (&spec["containers"][0], &spec["securityContext"]);
     // The mounts are private to this process. Only a program that is not static needs the libraries.
     let mut script = format!(
-        "set -e; umask 022; mkdir -p root/app root/etc root/proc root/dev/shm root/usr/local/bin
-         install -m 644 app.* root/app
+        "set -e; umask 022; mkdir -p root/etc root/proc root/dev/shm root/usr/local/bin
          touch root{PROGRAM}; mount --bind ../numax root{PROGRAM}
          for device in /dev/null /dev/random /dev/urandom; do touch root$device; mount --bind $device root$device; done
          mount -t proc proc root/proc; mount -t tmpfs shm root/dev/shm

@@ -1,3 +1,5 @@
+{{- /* `helm upgrade --reuse-values` from an older chart has no `releases`. */ -}}
+{{- $releases := .Values.releases | default dict -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -72,6 +74,12 @@ spec:
             {{- with include "numax.voters" . }}
             - {name: NX_VOTERS, value: {{ quote . }}}
             {{- end }}
+            {{- with $releases.trustedKeys }}
+            - {name: NX_TRUSTED_KEYS, value: {{ join "," . | quote }}}
+            {{- end }}
+            {{- if $releases.variablesSecret }}
+            - {name: NX_SECRETS_DIR, value: /etc/numax/variables}
+            {{- end }}
             {{- with .Values.env }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -111,6 +119,10 @@ spec:
             {{- if .Values.api.tokenSecret }}
             - {name: api, mountPath: /etc/numax/api, readOnly: true}
             {{- end }}
+            {{- if $releases.variablesSecret }}
+            # No subPath, because Kubernetes does not update such a mount.
+            - {name: variables, mountPath: /etc/numax/variables, readOnly: true}
+            {{- end }}
             {{- with .Values.volumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -129,6 +141,12 @@ spec:
             defaultMode: 0440
         {{- with .Values.api.tokenSecret }}
         - name: api
+          secret:
+            secretName: {{ quote . }}
+            defaultMode: 0440
+        {{- end }}
+        {{- with $releases.variablesSecret }}
+        - name: variables
           secret:
             secretName: {{ quote . }}
             defaultMode: 0440
