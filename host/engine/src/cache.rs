@@ -322,7 +322,7 @@ mod tests {
     const EMPTY: &[u8] = b"\0asm\x0d\0\x01\0";
 
     fn engine() -> Engine {
-        Engine::new(&crate::pool::base()).unwrap()
+        Engine::new(&crate::pool::base(crate::pool::Calls::Direct)).unwrap()
     }
 
     #[test]
@@ -392,7 +392,7 @@ mod tests {
     fn other_settings_have_other_entries() {
         let dir = tempfile::tempdir().unwrap();
         let (a, b) = (engine(), {
-            let mut c = crate::pool::base();
+            let mut c = crate::pool::base(crate::pool::Calls::Direct);
             c.epoch_interruption(false);
             Engine::new(&c).unwrap()
         });

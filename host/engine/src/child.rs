@@ -1,9 +1,10 @@
 //! The compiler process, which [`compiler`](crate::compiler) starts.
 
 use crate::cache::{Code, CodeCache, MAX_UNMAPPED};
-use crate::compiler::{EXCEEDS, PAUSE, TIME, TOO_MUCH};
+use crate::compiler::{CONCURRENT, EXCEEDS, PAUSE, TIME, TOO_MUCH};
 use crate::config::WasmConfig;
 use crate::engine::WasmEngine;
+use crate::pool::Calls;
 use crate::source::Source;
 use numax_os::cgroup::MemoryLimit;
 use std::io::{self, Read, Write};
@@ -63,9 +64,11 @@ fn compile_input(memory: u64, cache: Option<&Path>) -> wasmtime::Result<()> {
     // First, so that the watching thread keeps its normal priority.
     stop_before_cgroup_limit();
     numax_os::process::give_way();
-    let (mut length, mut wasm) = ([0; 8], Vec::new());
-    io::stdin().read_exact(&mut length)?;
-    io::stdin().take(u64::from_le_bytes(length)).read_to_end(&mut wasm)?;
+    let (mut header, mut wasm) = ([0; 8], Vec::new());
+    io::stdin().read_exact(&mut header)?;
+    let header = u64::from_le_bytes(header);
+    let calls = if header & CONCURRENT == 0 { Calls::Direct } else { Calls::Concurrent };
+    io::stdin().take(header & !CONCURRENT).read_to_end(&mut wasm)?;
     let (began, parent) = (Instant::now(), thread::spawn(|| io::stdin().read(&mut [0])));
     let peak = Arc::new(AtomicU64::new(0));
     let seen = peak.clone();
@@ -78,7 +81,8 @@ fn compile_input(memory: u64, cache: Option<&Path>) -> wasmtime::Result<()> {
     });
     // With a pool, so that what does not fit into its places is found out here.
     let cache_dir = cache.map(Path::to_owned);
-    let engine = WasmEngine::new(WasmConfig { cache_dir, max_instances: 4, ..WasmConfig::default() })?;
+    let config = WasmConfig { cache_dir, max_instances: 4, ..WasmConfig::default() };
+    let engine = WasmEngine::with(config, calls, None)?;
     let (is_core, source) = (wasmparser::Parser::is_core_wasm(&wasm), &mut Source::from(wasm));
     let bytes =
         if is_core { engine.compile_core(source)?.0.bytes() } else { engine.compile(source)?.bytes() };

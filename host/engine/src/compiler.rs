@@ -4,6 +4,7 @@
 //! That process fills the cache. A node without one compiles the module once more, and knows then that this ends.
 
 use crate::lanes::{Lane, Lanes};
+use crate::pool::Calls;
 use crate::source::Source;
 use std::collections::HashMap;
 use std::io::{self, Write};
@@ -30,6 +31,9 @@ pub(crate) const TOO_MUCH: i32 = 99;
 /// What it then says, as wasmtime does of its own limits.
 pub(crate) const EXCEEDS: &str = "compiling it exceeds the configured maximum";
 
+/// The process reads the module's length first. This bit of the length asks for the concurrent engine.
+pub(crate) const CONCURRENT: u64 = 1 << 63;
+
 /// What has become of the process.
 enum Outcome {
     /// Its status, and what it has said.
@@ -46,7 +50,7 @@ pub(crate) struct Compiler {
     memory: u64,
     lanes: Mutex<Lanes>,
     /// Modules that could not be compiled: until when they are refused, and why.
-    refused: Mutex<HashMap<blake3::Hash, (Instant, String)>>,
+    refused: Mutex<HashMap<(blake3::Hash, Calls), (Instant, String)>>,
 }
 
 impl Compiler {
@@ -63,7 +67,7 @@ impl Compiler {
     }
 
     /// Has a module compiled. Blocking.
-    pub(crate) fn compile(&self, source: &mut Source) -> wasmtime::Result<()> {
+    pub(crate) fn compile(&self, source: &mut Source, calls: Calls) -> wasmtime::Result<()> {
         let refused = || self.refused.lock().unwrap_or_else(PoisonError::into_inner);
         refused().retain(|_, (until, _)| Instant::now() < *until);
         let mut was_slow = false;
@@ -75,8 +79,9 @@ impl Compiler {
                 continue;
             };
             // Modules of the same code may have waited together.
-            let why = refused().get(&source.hash).map(|(_, why)| why.clone());
-            let ended = why.map_or_else(|| self.run(source, lane), |why| Err(wasmtime::Error::msg(why)));
+            let why = refused().get(&(source.hash, calls)).map(|(_, why)| why.clone());
+            let ended =
+                why.map_or_else(|| self.run(source, calls, lane), |why| Err(wasmtime::Error::msg(why)));
             self.lanes().leave(lane);
             let why = match ended? {
                 Outcome::Ended(Some(0), _) => return Ok(()),
@@ -92,7 +97,10 @@ impl Compiler {
             };
             break (began, why);
         };
-        refused().insert(source.hash, (Instant::now() + REFUSAL.max(REST * began.elapsed()), why.clone()));
+        refused().insert(
+            (source.hash, calls),
+            (Instant::now() + REFUSAL.max(REST * began.elapsed()), why.clone()),
+        );
         wasmtime::bail!("{why}")
     }
 
@@ -113,20 +121,21 @@ impl Compiler {
     }
 
     /// Fails if the module's file is gone.
-    fn run(&self, source: &mut Source, lane: Lane) -> wasmtime::Result<Outcome> {
-        let started = self.start(source.bytes()?);
+    fn run(&self, source: &mut Source, calls: Calls, lane: Lane) -> wasmtime::Result<Outcome> {
+        let started = self.start(source.bytes()?, calls);
         source.set_aside();
         Ok(started.and_then(|(child, input)| self.wait(child, input, lane)).unwrap_or_else(Outcome::NotRun))
     }
 
-    fn start(&self, wasm: &[u8]) -> io::Result<(Child, ChildStdin)> {
+    fn start(&self, wasm: &[u8], calls: Calls) -> io::Result<(Child, ChildStdin)> {
         let mut command = Command::new(&self.program);
         command.arg("compile").arg(self.memory.to_string()).args(&self.cache);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
         // It stays open: when it is closed or this process ends, the other one does.
         let mut input = child.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
+        let header = wasm.len() as u64 | if calls == Calls::Concurrent { CONCURRENT } else { 0 };
         // If that fails, how the process ends says why.
-        let _ = input.write_all(&(wasm.len() as u64).to_le_bytes()).and_then(|()| input.write_all(wasm));
+        let _ = input.write_all(&header.to_le_bytes()).and_then(|()| input.write_all(wasm));
         Ok((child, input))
     }
 

@@ -4,6 +4,7 @@ use crate::cache::{self, Code, CodeCache};
 use crate::compiled::{Compiled, Loaded};
 use crate::compiler::Compiler;
 use crate::config::{Allocation, WasmConfig};
+use crate::pool::Calls;
 use crate::profile::Profiles;
 use crate::source::Source;
 use crate::ticker::Ticker;
@@ -16,11 +17,17 @@ use wasmtime::component::Component;
 /// Compiles modules and allocates their instances.
 pub struct WasmEngine {
     engine: wasmtime::Engine,
+    config: WasmConfig,
+    calls: Calls,
+    /// Created when the first module needs it.
+    concurrent: OnceLock<Box<WasmEngine>>,
+    /// Held while that engine is created, because each attempt reserves terabytes of address space.
+    creating: Mutex<()>,
     report: String,
     max_memory: u64,
     profiles: Option<Profiles>,
     pub(crate) cache: Option<CodeCache>,
-    compiler: Option<Compiler>,
+    compiler: Option<Arc<Compiler>>,
     /// The components that modules run, by the hash of their bytes.
     loaded: Mutex<HashMap<blake3::Hash, Weak<OnceLock<Compiled>>>>,
     /// None in a deterministic run.
@@ -33,7 +40,41 @@ impl WasmEngine {
     /// # Errors
     /// If this machine cannot run compiled WebAssembly, or the epoch thread cannot start.
     pub fn new(config: WasmConfig) -> wasmtime::Result<WasmEngine> {
-        let (engine, max_memory, report) = Self::allocate(&config)?;
+        let compiler =
+            |program| Arc::new(Compiler::new(program, config.cache_dir.clone(), config.max_memory));
+        let compiler = config.compiler.clone().map(compiler);
+        Self::with(config, Calls::Direct, compiler)
+    }
+
+    /// The engine for components with asynchronous functions and streams, such as those of WASI 0.3. It has a pool of its
+    /// own, and shares the cache folder and the compiler process. Blocking at the first call.
+    ///
+    /// # Errors
+    /// As [`WasmEngine::new`], in a deterministic run, and without the Cargo feature `concurrent`.
+    pub fn concurrent(&self) -> wasmtime::Result<&WasmEngine> {
+        if let Some(engine) = self.concurrent.get() {
+            return Ok(engine);
+        }
+        wasmtime::ensure!(
+            !self.config.deterministic,
+            "deterministic runs support only WASI 0.2; run it without --deterministic"
+        );
+        let _creating = self.creating.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(engine) = self.concurrent.get() {
+            return Ok(engine);
+        }
+        let config = WasmConfig { profile_dir: None, ..self.config.clone() };
+        let engine = Self::with(config, Calls::Concurrent, self.compiler.clone())?;
+        tracing::debug!(allocation = engine.report, "started the engine for WASI 0.3");
+        Ok(self.concurrent.get_or_init(|| Box::new(engine)))
+    }
+
+    pub(crate) fn with(
+        config: WasmConfig,
+        calls: Calls,
+        compiler: Option<Arc<Compiler>>,
+    ) -> wasmtime::Result<WasmEngine> {
+        let (engine, max_memory, report) = Self::allocate(&config, calls)?;
         let cache = config.cache_dir.clone().and_then(|dir| {
             CodeCache::open(dir, &engine)
                 .inspect_err(|error| tracing::warn!(%error, "compiled code is not cached"))
@@ -44,17 +85,19 @@ impl WasmEngine {
             engine,
             report,
             max_memory,
-            profiles: config.profile_dir.map(Profiles::new),
+            profiles: config.profile_dir.clone().map(Profiles::new),
             cache,
-            compiler: config
-                .compiler
-                .map(|program| Compiler::new(program, config.cache_dir, config.max_memory)),
+            compiler,
             loaded: Mutex::default(),
+            config,
+            calls,
+            concurrent: OnceLock::new(),
+            creating: Mutex::default(),
         })
     }
 
     /// Chooses the allocator. Returns the engine, the memory that is left for running instances, and a line for the log.
-    fn allocate(config: &WasmConfig) -> wasmtime::Result<(wasmtime::Engine, u64, String)> {
+    fn allocate(config: &WasmConfig, calls: Calls) -> wasmtime::Result<(wasmtime::Engine, u64, String)> {
         let on_demand = |settings, why: &str| {
             Ok((wasmtime::Engine::new(&settings)?, config.max_memory, format!("on-demand instances{why}")))
         };
@@ -62,19 +105,21 @@ impl WasmEngine {
             return on_demand(pool::deterministic(), " that count instructions, for a deterministic run");
         }
         if config.allocation == Allocation::OnDemand {
-            return on_demand(pool::base(), ", as configured");
+            return on_demand(pool::base(calls), ", as configured");
         }
         if numax_os::memory::COMMITS_MAPPINGS {
             // The pool's tables alone would take 625 MiB of the system's commit limit.
-            return on_demand(pool::base(), ": this system would commit memory for every unused slot");
+            return on_demand(pool::base(calls), ": this system would commit memory for every unused slot");
         }
-        if let Err(why) = pool::address_space(config.max_instances) {
-            return on_demand(pool::base(), &format!(": {why}"));
+        // The concurrent engine's pool must fit beside the first one.
+        let pools = if calls == Calls::Concurrent { 2 } else { 1 };
+        if let Err(why) = pool::address_space(config.max_instances.saturating_mul(pools)) {
+            return on_demand(pool::base(calls), &format!(": {why}"));
         }
-        let (pooled, left) = pool::pooled(config.max_instances, config.max_memory);
+        let (pooled, left) = pool::pooled(calls, config.max_instances, config.max_memory);
         match wasmtime::Engine::new(&pooled) {
             Ok(engine) => Ok((engine, left, pool::pooled_report(config.max_instances))),
-            Err(error) => on_demand(pool::base(), &format!(": cannot create the pool ({error:#})")),
+            Err(error) => on_demand(pool::base(calls), &format!(": cannot create the pool ({error:#})")),
         }
     }
 
@@ -177,7 +222,7 @@ impl WasmEngine {
     ) -> wasmtime::Result<Option<(T, bool)>> {
         let find = |cached| heap::bounded(self.max_memory(), || Some((find(self.cache.as_ref()?)?, cached)));
         match (find(true)?, &self.compiler) {
-            (None, Some(compiler)) => compiler.compile(source).and_then(|()| find(false)),
+            (None, Some(compiler)) => compiler.compile(source, self.calls).and_then(|()| find(false)),
             (found, _) => Ok(found),
         }
     }

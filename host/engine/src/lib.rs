@@ -3,7 +3,8 @@
 //! This crate knows nothing of policies, or of the data in a store.
 //!
 //! WebAssembly features that no guest language needs are off, because each is code that a hostile module could reach. A module
-//! that uses threads, 64-bit memories, garbage collection, exceptions or asynchronous component calls is refused at load.
+//! that uses threads, 64-bit memories, garbage collection or exceptions is refused at load. Asynchronous component calls
+//! need a [second engine](WasmEngine::concurrent).
 
 mod cache;
 mod child;

@@ -41,20 +41,29 @@ const KEPT: u64 = 4;
 /// Address space of one memory slot: what wasmtime reserves for a 32-bit memory, and its guard.
 const SLOT: u64 = (4 << 30) + (32 << 20);
 
+/// How an engine runs calls between a guest and the host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Calls {
+    /// Directly on the guest's stack.
+    Direct,
+    /// Through wasmtime's event loop, which asynchronous functions and streams need. A call costs 4 to 6 times as much.
+    Concurrent,
+}
+
 /// Settings that hold for both ways of allocation.
-pub(crate) fn base() -> Config {
+pub(crate) fn base(calls: Calls) -> Config {
     let mut c = Config::new();
     c.epoch_interruption(true);
-    // Calls run straight on their fiber instead of through an event loop: 4 to 6 times cheaper. It rules out WASI 0.3,
-    // which is refused at load.
-    c.concurrency_support(false);
+    c.concurrency_support(calls == Calls::Concurrent);
+    c.wasm_features(WasmFeatures::CM_ASYNC, calls == Calls::Concurrent);
     // Several memories stay allowed: wasmtime needs them to pass a string between the parts of a composed component.
     let unwanted = WasmFeatures::THREADS
         | WasmFeatures::MEMORY64
         | WasmFeatures::EXCEPTIONS
         | WasmFeatures::FUNCTION_REFERENCES
         | WasmFeatures::GC
-        | WasmFeatures::CM_ASYNC;
+        | WasmFeatures::CM_ASYNC_STACKFUL
+        | WasmFeatures::CM_THREADING;
     c.wasm_features(unwanted, false);
     // A guest's stack never holds what another guest left there.
     c.async_stack_zeroing(true);
@@ -64,7 +73,7 @@ pub(crate) fn base() -> Config {
 /// [`base`] for runs that repeat: instructions are counted, no thread interrupts, and what floating point leaves open is
 /// closed.
 pub(crate) fn deterministic() -> Config {
-    let mut c = base();
+    let mut c = base(Calls::Direct);
     c.epoch_interruption(false);
     c.consume_fuel(true);
     c.cranelift_nan_canonicalization(true);
@@ -82,15 +91,17 @@ fn resident(instances: u32, memory: u64) -> (u64, u64) {
 }
 
 /// [`base`] with pooled allocation for this many instances, and what is left of their memory when all of them are idle.
-pub(crate) fn pooled(instances: u32, memory: u64) -> (Config, u64) {
+pub(crate) fn pooled(calls: Calls, instances: u32, memory: u64) -> (Config, u64) {
     let (resident, kept) = resident(instances, memory);
     let bytes = |bytes| usize::try_from(bytes).unwrap_or(usize::MAX);
+    // A task that blocks keeps its stack, and the event loop then needs another one.
+    let stacks = if calls == Calls::Concurrent { instances.saturating_mul(2) } else { instances };
     let mut p = PoolingAllocationConfig::new();
     p.total_component_instances(instances)
         .total_core_instances(instances.saturating_mul(CORE_INSTANCES))
         .total_memories(instances)
         .total_tables(instances.saturating_mul(TABLES_PER_SLOT))
-        .total_stacks(instances)
+        .total_stacks(stacks)
         .max_core_instances_per_component(CORE_INSTANCES)
         .max_memories_per_component(4)
         .max_memories_per_module(4)
@@ -102,7 +113,7 @@ pub(crate) fn pooled(instances: u32, memory: u64) -> (Config, u64) {
         .table_keep_resident(bytes(RESIDENT_TABLE))
         .async_stack_keep_resident(bytes(RESIDENT_STACK))
         .pagemap_scan(Enabled::Auto);
-    let mut c = base();
+    let mut c = base(calls);
     c.allocation_strategy(InstanceAllocationStrategy::Pooling(p));
     (c, memory - kept)
 }
@@ -146,6 +157,16 @@ mod tests {
     }
 
     #[test]
+    fn only_the_concurrent_engine_pays_for_the_event_loop() {
+        let has_event_loop = |config| wasmtime::Engine::new(&config).unwrap().get_concurrency_support();
+        for config in [base(Calls::Direct), pooled(Calls::Direct, 1, 1 << 30).0, deterministic()] {
+            assert!(!has_event_loop(config));
+        }
+        #[cfg(feature = "concurrent")]
+        assert!(has_event_loop(base(Calls::Concurrent)));
+    }
+
+    #[test]
     fn few_slots_fit_everywhere() {
         address_space(1).unwrap();
     }
@@ -153,7 +174,7 @@ mod tests {
     /// wasmtime 48.0.8 did not reset pages that were in swap. That shows only on a machine that has some.
     #[test]
     fn an_instance_finds_nothing_of_the_one_before_in_its_slot() {
-        let engine = wasmtime::Engine::new(&pooled(1, 1 << 30).0).unwrap();
+        let engine = wasmtime::Engine::new(&pooled(Calls::Direct, 1, 1 << 30).0).unwrap();
         let [one, other] = ["one", "other"].map(|text| {
             let wat = format!(r#"(module (memory (export "m") 2) (data (i32.const 0) "{text}"))"#);
             (wasmtime::Module::new(&engine, wat::parse_str(wat).unwrap()).unwrap(), text.as_bytes())

@@ -20,6 +20,8 @@ pub enum Handler {
     Message,
     /// `wasi:http/incoming-handler`: HTTP requests.
     Http,
+    /// `wasi:http/handler`: HTTP requests, in WASI 0.3.
+    Service,
     /// `wasi:cli/run`: a command.
     Run,
     /// `wasi:keyvalue/watcher`: keys of stores that changed. For components of other hosts.
@@ -31,7 +33,7 @@ impl Handler {
     pub const ALL: [Self; 7] =
         [Self::Lifecycle, Self::Tick, Self::Change, Self::Peer, Self::Message, Self::Http, Self::Run];
 
-    /// The handlers that are not in [`ALL`](Self::ALL).
+    /// The handlers of `wit/` that are not in [`ALL`](Self::ALL).
     pub const OTHERS: [Self; 2] = [Self::RemoteOp, Self::Watcher];
 
     /// The world that exports just this.
@@ -45,6 +47,7 @@ impl Handler {
             Self::Peer => "with-peer",
             Self::Message => "with-message",
             Self::Http => "with-http",
+            Self::Service => "service",
             Self::Run => "with-run",
             Self::Watcher => "watch-service",
         }
@@ -61,6 +64,7 @@ impl Handler {
             Self::Peer => "numax:runtime/peer-handler",
             Self::Message => "numax:runtime/message-handler",
             Self::Http => "wasi:http/incoming-handler",
+            Self::Service => "wasi:http/handler",
             Self::Run => "wasi:cli/run",
             Self::Watcher => "wasi:keyvalue/watcher",
         }
@@ -84,6 +88,7 @@ impl Surface {
         Handler::ALL
             .into_iter()
             .chain(Handler::OTHERS)
+            .chain([Handler::Service])
             .filter(|handler| handler.among(&self.exports).is_some())
             .collect()
     }

@@ -9,6 +9,7 @@ use std::fmt::Write as _;
 use numax_crdt::Kind;
 
 use crate::capability::Values;
+use crate::policy::WasiVersion;
 use crate::text::quote;
 
 /// How a policy is written.
@@ -56,10 +57,14 @@ pub fn least_policy(imports: &[String], exports: &[String], options: &Options) -
             "# Keys: a trailing * is a prefix. Lines that start with # are what else it could ask for.",
         );
     }
-    line(&mut out, "version = 1\n\n[capabilities]");
+    line(&mut out, "version = 1");
+    let is_async = imports.iter().chain(exports).any(|name| WasiVersion::of(name) == WasiVersion::P3);
+    grant(&mut out, is_async, "wasi = \"0.3\"", "");
+    line(&mut out, "\n[capabilities]");
 
     values(&mut out, &wants, &keys, all);
-    let stores = wants.imports("wasi:keyvalue/") || wants.imports("fermyon:spin/key-value");
+    let stores = ["wasi:keyvalue/", "fermyon:spin/key-value", "spin:key-value/"];
+    let stores = stores.iter().any(|name| wants.imports(name));
     grant(&mut out, stores, "keyvalue = [\"default\"]", "stores; modules that name the same one share it");
     option(
         &mut out,
@@ -99,7 +104,7 @@ pub fn least_policy(imports: &[String], exports: &[String], options: &Options) -
     } else {
         format!("env    = [{}]", quote(&format!("{}_*", env_name(&options.module))))
     };
-    let settings = ["wasi:cli/environment", "wasi:config/", "fermyon:spin/variables"];
+    let settings = ["wasi:cli/environment", "wasi:config/", "fermyon:spin/variables", "spin:variables/"];
     option(
         &mut out,
         all,

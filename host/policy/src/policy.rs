@@ -8,6 +8,7 @@ use numax_crdt::Kind;
 use crate::capability::{Access, Capability, FsGrant, Subject, Values};
 use crate::network::{Endpoint, Host, Outbound};
 use crate::pattern::{KeyPattern, KeyPatterns, MAX_TOPIC, TopicPattern, segments};
+use crate::surface::Surface;
 use crate::tables::Table;
 
 /// How a policy begins that `numax build` has put beside a component.
@@ -25,8 +26,18 @@ pub enum WasiVersion {
     /// WASI 0.2: the normal engine.
     #[default]
     P2,
-    /// WASI 0.3: asynchronous components, which this version refuses.
+    /// WASI 0.3: asynchronous components, on an engine of their own. They can import WASI 0.2 too.
     P3,
+}
+
+impl WasiVersion {
+    /// The version that a component needs for an import or export, such as `wasi:http/types@0.3.0`.
+    #[must_use]
+    pub fn of(name: &str) -> Self {
+        let is_async = name.starts_with("wasi:") && name.contains("@0.3.")
+            || ["spin:key-value/", "spin:variables/"].iter().any(|package| name.starts_with(package));
+        if is_async { Self::P3 } else { Self::P2 }
+    }
 }
 
 /// What a module may do. Made by [`Policy::parse`]; what is not listed is denied.
@@ -134,6 +145,13 @@ impl Policy {
     #[must_use]
     pub fn default_denied() -> Self {
         Self::default()
+    }
+
+    /// The policy that grants nothing, with the version of WASI that this component needs.
+    #[must_use]
+    pub fn denied_for(component: &Surface) -> Self {
+        let wasi = if component.wasi_0_3().next().is_some() { WasiVersion::P3 } else { WasiVersion::P2 };
+        Self { wasi, ..Self::default() }
     }
 
     /// The text that it was read from, which is what a signature covers.

@@ -8,6 +8,7 @@ use wasmparser::{
 use crate::frozen::{self, FrozenRead};
 use crate::nesting::{self, InstanceSize};
 use crate::not_wasm::NotWasm;
+use crate::policy::WasiVersion;
 use crate::{legacy, prerelease};
 
 /// The names that a component imports and exports, with their versions: `wasi:io/poll@0.2.6`.
@@ -145,6 +146,11 @@ impl Surface {
                 _ => {}
             }
         }
+    }
+
+    /// Its exports and imports that need WASI 0.3.
+    pub fn wasi_0_3(&self) -> impl Iterator<Item = &String> {
+        self.exports.iter().chain(&self.imports).filter(|name| WasiVersion::of(name) == WasiVersion::P3)
     }
 
     /// Its [functions](Self::functions), with those of the pre-release API replaced by released ones.

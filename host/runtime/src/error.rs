@@ -166,8 +166,8 @@ docs/guides/legacy.md says what core modules \
     },
     /// The component exports nothing that numax calls.
     #[error(
-        "{module} exports nothing that numax can run: it needs wasi:cli/run, wasi:http/incoming-handler or a \
-         handler of numax:runtime. It exports: {}",
+        "{module} exports nothing that numax can run: it needs wasi:cli/run, wasi:http/incoming-handler, \
+         wasi:http/handler or a handler of numax:runtime. It exports: {}",
         if .exports.is_empty() { "no exports".to_owned() } else { .exports.join(", ") }
     )]
     Nothing {
@@ -176,17 +176,13 @@ docs/guides/legacy.md says what core modules \
         /// What it exports.
         exports: Vec<String>,
     },
-    /// The component or its policy wants WASI 0.3.
-    #[error(
-        "{module} is for WASI 0.3 ({sign}), which numax does not run yet: numax commits a turn when the guest waits or writes \
-         output, and in 0.3 both happen inside the engine, where numax has no commit points. Build it for WASI 0.2 (Rust: \
-         `--target wasm32-wasip2` with 0.2 bindings; Spin: the template http-rust-p2, or spin-sdk 5), and leave `wasi` out of its policy"
-    )]
+    /// The component or its policy wants WASI 0.3, and cannot have it.
+    #[error("{module} cannot run as a WASI 0.3 component: {reason}")]
     AsyncWasi {
         /// The module's name.
         module: String,
-        /// How that shows.
-        sign: String,
+        /// Why not, and what to do.
+        reason: String,
     },
 }
 
@@ -312,7 +308,7 @@ pub enum RunError {
     },
     /// The guest holds too many objects of the host.
     #[error(
-        "the guest has reached the limit of {limit} handles (streams, timers, bodies); it must drop those that it no longer needs"
+        "the guest has reached the limit of {limit} handles (streams, timers, bodies, tasks); it must drop those that it no longer needs"
     )]
     Handles {
         /// How many it may hold.
@@ -344,6 +340,12 @@ pub enum RunError {
         "the guest was stopped after the timeout of {0:?}, which applies until its response begins, and again after the response ends"
     )]
     Late(Duration),
+    /// A WASI 0.3 guest has neither continued nor ended the body of its response.
+    #[error(
+        "the response was aborted because its body stream was silent for {0:?} (the HTTP timeout); close the stream and \
+         resolve its trailers, or send data more often"
+    )]
+    SilentBody(Duration),
     /// A handler did not return when its instance was to end.
     #[error("a handler was stopped because it did not return within {0:?} (shutdown_timeout)")]
     Lingers(Duration),

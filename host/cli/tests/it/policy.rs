@@ -37,7 +37,7 @@ fn validate_tells_what_is_granted_and_what_is_wrong() {
     assert_eq!((&json[1]["file"], &json[1]["valid"]), (&"good.toml".into(), &true.into()), "{json}");
     run(folder.path(), &["policy", "validate", "none.toml"]).expect(1, &["none.toml"]);
     fs::write(folder.path().join("new.toml"), "wasi = '0.3'").unwrap();
-    run(folder.path(), &["policy", "validate", "new.toml"]).expect(0, &["warning", "remove the line"]);
+    run(folder.path(), &["policy", "validate", "new.toml"]).expect(0, &["valid"]);
 }
 
 #[test]

@@ -50,7 +50,19 @@ pub(super) fn add_to_linker(linker: &mut Linker<Data>) -> Result<()> {
             Ok((Ok::<_, ConfigError>(cx.data_mut().cli().get_environment()?),))
         })?;
     }
-    linker.instance("fermyon:spin/variables@2.0.0")?.func_wrap("get", |mut cx, (name,): (String,)| {
-        Ok((get(cx.data_mut(), &name)?.ok_or(VariableError::Undefined(name)),))
+    linker
+        .instance("fermyon:spin/variables@2.0.0")?
+        .func_wrap("get", |mut cx, (name,): (String,)| Ok((variable(cx.data_mut(), name)?,)))
+}
+
+#[cfg(feature = "wasi-03")]
+pub(super) fn add_async_to_linker(linker: &mut Linker<Data>) -> Result<()> {
+    let mut l = linker.instance("spin:variables/variables@3.0.0")?;
+    l.func_wrap_concurrent("get", |accessor, (name,): (String,)| {
+        Box::pin(async move { Ok((accessor.with(|mut store| variable(store.data_mut(), name))?,)) })
     })
+}
+
+fn variable(data: &mut Data, name: String) -> Result<Result<String, VariableError>> {
+    Ok(get(data, &name)?.ok_or(VariableError::Undefined(name)))
 }

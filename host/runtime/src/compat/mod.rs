@@ -17,6 +17,13 @@ pub(crate) fn add_to_linker(linker: &mut Linker<Data>) -> wasmtime::Result<()> {
     logging::add_to_linker(linker)
 }
 
+/// Links the interfaces with asynchronous functions, which need the engine of WASI 0.3.
+#[cfg(feature = "wasi-03")]
+pub(crate) fn add_async_to_linker(linker: &mut Linker<Data>) -> wasmtime::Result<()> {
+    keyvalue::spin_async::add_to_linker(linker)?;
+    config::add_async_to_linker(linker)
+}
+
 /// The full names of a package's interfaces, in all drafts.
 fn interfaces_of(package: &str) -> impl Iterator<Item = String> {
     COMPAT.iter().filter(move |interface| interface.name.starts_with(package)).map(Interface::import)

@@ -84,6 +84,11 @@ impl Tags {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Tags these bytes, which are the next of the body.
+    pub(super) fn write(&self, bytes: &Bytes, gate: &Gate) {
+        self.queue().write(length(bytes), self.current(gate));
+    }
+
     /// `finish` was called just now.
     pub(crate) fn finish(&self, gate: &Gate) {
         self.queue().finish = Some(self.current(gate));
@@ -119,7 +124,7 @@ impl OutputStream for TagStream {
             return self.inner.write(bytes);
         }
         // Before the bytes themselves, because the other side may take them at once.
-        self.tags.queue().write(length, self.tags.current(&self.gate));
+        self.tags.write(&bytes, &self.gate);
         let result = self.inner.write(bytes);
         if result.is_err() {
             self.tags.queue().take_back(length);
@@ -160,7 +165,7 @@ pub(crate) struct GateBody {
     cutting: bool,
     done: bool,
     /// For the bytes that wait in `inner`.
-    _room: Reservation,
+    _room: Option<Reservation>,
 }
 
 impl GateBody {
@@ -171,7 +176,7 @@ impl GateBody {
         length: Option<u64>,
         tags: Arc<Tags>,
         gate: Arc<Gate>,
-        room: Reservation,
+        room: Option<Reservation>,
     ) -> HyperOutgoingBody {
         let (held, last, wait) = (None, None, None);
         let (ended, cutting, done) = (false, false, false);

@@ -10,14 +10,19 @@
 
 pub(crate) mod body;
 mod copies;
+#[cfg_attr(not(feature = "wasi-03"), allow(dead_code, reason = "only WASI 0.3 guests make progress"))]
+mod progress;
+#[cfg_attr(not(feature = "wasi-03"), allow(dead_code, reason = "only WASI 0.3 services read ahead"))]
+pub(crate) mod settled_body;
 
 pub use copies::wait_for_copies;
+pub(crate) use progress::Progress;
 
 use crate::bus::Bus;
 use crate::error::TooFewCopies;
 use copies::CopyGate;
 use numax_crdt::Dot;
-use numax_policy::Policy;
+use numax_policy::{Policy, WasiVersion};
 use numax_replica::Durable;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -35,6 +40,8 @@ pub struct Gate {
     /// The last batch that this instance committed, until an answer names it.
     written: Mutex<Option<Dot>>,
     copies: Option<Box<CopyGate>>,
+    /// Only an instance of WASI 0.3 has it.
+    progress: Option<Arc<Progress>>,
 }
 
 /// Position behind the last batch before a piece of output.
@@ -48,7 +55,33 @@ impl Gate {
 
     /// The gate of an instance, whose responses wait for the module's number of copies.
     pub(crate) fn for_module(bus: &Bus, policy: &Policy) -> Arc<Gate> {
-        Arc::new(Gate { copies: CopyGate::new(bus, policy), ..Gate::default() })
+        let progress = (policy.wasi() == WasiVersion::P3).then(Arc::default);
+        Arc::new(Gate { copies: CopyGate::new(bus, policy), progress, ..Gate::default() })
+    }
+
+    /// How far the guest has run, if its output can start before a commit.
+    pub(crate) fn progress(&self) -> Option<&Arc<Progress>> {
+        self.progress.as_ref()
+    }
+
+    /// Notes a commit, also that of an empty turn.
+    pub(crate) fn settle(&self) {
+        if let Some(progress) = &self.progress {
+            progress.settle();
+        }
+    }
+
+    /// The tag for output that starts now, once the guest code before it is committed. None if the instance ends first.
+    pub(crate) fn settled(self: &Arc<Self>) -> impl Future<Output = Option<Tag>> + Send + use<> {
+        let steps = self.progress.as_ref().map(|progress| (progress, progress.steps()));
+        let open = steps.filter(|(progress, steps)| !progress.is_committed(*steps)).map(|(_, steps)| steps);
+        let (gate, tag) = (self.clone(), self.tag());
+        async move {
+            match (&gate.progress, open) {
+                (Some(progress), Some(steps)) => progress.committed(steps).await.then(|| gate.tag()),
+                _ => Some(tag),
+            }
+        }
     }
 
     /// The batch whose copies a part of a response body must wait for, if it is written now.
@@ -123,6 +156,7 @@ impl Gate {
         if let Some(known) = self.now(tag) {
             return known;
         }
+        let _span = numax_traces::Span::child("sync");
         let Some(receiver) = self.durable.get() else { return false };
         let mut receiver = receiver.clone();
         // An error means that the replica is gone; what was durable by then is all that will be.

@@ -8,6 +8,7 @@ mod compat;
 mod network;
 mod numax;
 mod wasi;
+pub mod wasi_03;
 
 pub use compat::COMPAT;
 
@@ -79,7 +80,7 @@ const fn f(name: &'static str, turn: Turn, needs: Needs) -> Function {
     Function { name, turn, needs }
 }
 
-/// Every interface that is linked and has functions.
+/// Every interface that is linked for all components and has functions. [`wasi_03`] lists the others.
 pub fn interfaces() -> impl Iterator<Item = &'static Interface> {
     wasi::WASI.iter().chain(network::NETWORK).chain(numax::NUMAX).chain(COMPAT)
 }

@@ -29,6 +29,8 @@ pub(crate) struct Data {
     /// Only a component that defines a type has it.
     #[cfg(feature = "experimental-crdts")]
     pub(crate) merger: Option<Merger>,
+    #[cfg(feature = "wasi-03")]
+    pub(crate) concurrent: super::concurrent::Concurrent,
     pub(crate) http: WasiHttpCtx,
     pub(crate) hooks: Hooks,
     pub(crate) sockets: Sockets,
@@ -104,6 +106,18 @@ impl Outputs {
         self.open.remove(&handle);
         self.connected.remove(&handle);
         self.files.remove(&handle);
+    }
+}
+
+impl Data {
+    /// Warns if the turn holds a lock that the coming commit releases in the middle of a handler.
+    pub(crate) fn warn_of_released_lock(&self, action: &str) {
+        if self.session.named_locks() > 0 {
+            self.session.grant().warn_once(&format!(
+                "a lock was released inside the handler: the handler {action}, which ends the turn; \
+                 take the lock after that step, or commit the turn before it"
+            ));
+        }
     }
 }
 

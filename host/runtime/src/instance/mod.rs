@@ -1,6 +1,8 @@
 //! An instance: one component in one store, with its session, its limits and its empty WASI context.
 
 mod arguments;
+#[cfg(feature = "wasi-03")]
+pub(crate) mod concurrent;
 mod data;
 mod handles;
 mod legacy;

@@ -20,7 +20,10 @@ const ENTRIES: usize = 500;
 const HEAD: u64 = 2 * (64 << 10);
 
 /// Bytes of a method, and of a server's name: wasi:http itself takes any number.
-const WORD: usize = 1 << 10;
+pub(super) const WORD: usize = 1 << 10;
+
+/// The warning for a body that is not what its headers announce.
+pub(crate) const WRONG_LENGTH: &str = "the response was aborted because its body does not match its content-length; send the exact number of bytes, or omit the header";
 
 const TYPES: &str = "wasi:http/types";
 
@@ -61,7 +64,7 @@ pub(crate) fn counted<T: 'static>(data: &mut Data, fields: Resource<T>) -> Resul
 
 /// Ends a guest whose set has too many entries, or is too large when it is written out: wasmtime counts a name once, however many
 /// values it has.
-fn check_size(data: &Data, fields: u32) -> Result<()> {
+pub(super) fn check_size(data: &Data, fields: u32) -> Result<()> {
     let set = data.table.get(&Fields::new_borrow(fields))?;
     wasmtime::ensure!(set.len() <= ENTRIES, "a message has more than {ENTRIES} headers");
     let bytes: usize = set.iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
@@ -82,7 +85,7 @@ fn added(
 
 /// Whether a header is `host` or hop-by-hop. The node sets those itself, and ignores a guest's. wasi:http would return an error,
 /// but HTTP libraries set them routinely.
-fn is_ignored(name: &str) -> bool {
+pub(super) fn is_ignored(name: &str) -> bool {
     static IGNORED: [http::HeaderName; 9] = DEFAULT_FORBIDDEN_HEADERS;
     IGNORED.iter().any(|ignored| ignored.as_str().eq_ignore_ascii_case(name))
 }

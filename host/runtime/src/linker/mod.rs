@@ -1,4 +1,4 @@
-//! The one linker of a node: WASI, wasi:http and numax's own interfaces, with turns around them.
+//! The linker of an engine: WASI, wasi:http and numax's own interfaces, with turns around them.
 //!
 //! Every module is linked against all of it; what a module may do is decided by its session and its WASI context at
 //! each call. So an import list says what a module can do, and its policy what it may.
@@ -20,6 +20,8 @@ mod points_sockets;
 mod sockets;
 #[cfg(test)]
 mod tests;
+#[cfg(feature = "wasi-03")]
+mod wasi_03;
 mod wrap;
 
 use crate::api;
@@ -46,6 +48,11 @@ pub(crate) fn build(engine: &wasmtime::Engine) -> Result<Linker<Data>> {
     api::passwords::add_to_linker(&mut l)?;
     #[cfg(feature = "experimental-crdts")]
     crate::crdts::add_to_linker(&mut l)?;
+    // A 0.3 component still imports WASI 0.2 for its standard library.
+    #[cfg(feature = "wasi-03")]
+    if engine.get_concurrency_support() {
+        wasi_03::add_to_linker(&mut l)?;
+    }
     Ok(l)
 }
 

@@ -1,6 +1,7 @@
 //! Functions that are wrapped though they are no commit points themselves: they attach the gate to bodies and keep the
 //! standard streams apart. And `finish`, which is a point and ends a body.
 
+use super::headers::WRONG_LENGTH;
 use super::point::{Wraps, point};
 use super::points::http;
 use super::wrap::{WASI, must_exist, wrap_sync};
@@ -46,7 +47,7 @@ fn gated(
     let tags = Tags::new(is_response);
     data.outputs.bodies.insert(handle, tags.clone());
     data.outputs.bodiless.remove(&handle);
-    Ok(GateBody::wrap(body, length, tags, data.session.gate().clone(), room))
+    Ok(GateBody::wrap(body, length, tags, data.session.gate().clone(), Some(room)))
 }
 
 /// The length that a head announces. One that is no number was refused when the body was made.
@@ -97,9 +98,6 @@ fn bodies(l: &mut Wraps<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Of a body that is not what its head has announced.
-const NOT_WHOLE: &str = "the response was aborted because its body does not match its content-length; send the exact number of bytes, or omit the header";
-
 type Trailers = Option<Resource<types::Trailers>>;
 
 /// Lets the end of the body and the trailers out, after the batch before them.
@@ -122,7 +120,7 @@ fn finish(l: &mut Wraps<'_>) -> Result<()> {
             && d.session.grant().may_log(&[])
         {
             let module = d.session.grant().name();
-            tracing::warn!(module, %error, "{NOT_WHOLE}");
+            tracing::warn!(module, %error, "{WRONG_LENGTH}");
         }
         http(d, r)
     });

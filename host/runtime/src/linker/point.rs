@@ -23,10 +23,7 @@ pub(crate) fn warn_of_locks(data: &Data, interface: &str, function: &str) {
         // The other commit points send the handler's response or end the handler.
         _ => return,
     };
-    data.session.grant().warn_once(&format!(
-        "a lock was released inside the handler: the handler {action}, which ends the turn; \
-         take the lock after that step, or commit the turn before it"
-    ));
+    data.warn_of_released_lock(action);
 }
 
 /// Wraps a function of WASI as a commit point: the turn's batch is committed, then the function runs.

@@ -160,3 +160,15 @@ fn what_a_handle_is_needed_for_has_a_granted_or_empty_way_to_it() {
         .collect();
     assert_eq!(keys.into_iter().collect::<Vec<_>>(), ["bucket", "descriptor", "lookup", "socket"]);
 }
+
+#[test]
+fn wasi_0_3_is_linked_as_its_table_says_and_without_files_or_sockets() {
+    let mut linker = build(&wasmtime::Engine::default()).unwrap();
+    for interface in import_table::wasi_03::INTERFACES {
+        for function in interface.functions {
+            must_exist(&mut linker, &interface.import(), function.name).unwrap();
+        }
+    }
+    must_exist(&mut linker, "wasi:filesystem/preopens@0.3.0", "get-directories").unwrap_err();
+    must_exist(&mut linker, "wasi:sockets/types@0.3.0", "[static]tcp-socket.create").unwrap_err();
+}

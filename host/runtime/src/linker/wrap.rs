@@ -9,6 +9,11 @@ use wasmtime::{Result, bail};
 /// first, which nobody calls.
 pub(crate) const WASI: &str = "0.2.12";
 
+/// The name under which an interface is linked. One without a version belongs to WASI 0.2.
+pub(crate) fn versioned(interface: &str) -> String {
+    if interface.contains('@') { interface.to_owned() } else { format!("{interface}@{WASI}") }
+}
+
 /// Refuses to shadow a name that is not there: a linker that allows shadowing takes a misspelt or renamed one for a new
 /// function, and the real one stays unwrapped.
 pub(crate) fn must_exist(linker: &mut Linker<Data>, interface: &str, function: &str) -> Result<()> {
@@ -47,7 +52,7 @@ pub(crate) fn hold(data: &Data, bytes: usize) -> Result<Option<CallMemory>> {
 /// Puts an asynchronous function in the place of one of WASI.
 macro_rules! wrap {
     ($linker:expr, $interface:expr, $function:literal, |$data:ident $(, $arg:ident : $ty:ty)*| $body:expr) => {{
-        let interface = format!("{}@{}", $interface, $crate::linker::wrap::WASI);
+        let interface = $crate::linker::wrap::versioned($interface);
         $crate::linker::wrap::must_exist($linker, &interface, $function)?;
         $linker.instance(&interface)?.func_wrap_async(
             $function,
@@ -66,7 +71,7 @@ pub(crate) use wrap;
 /// The same for one that never waits, and so needs no future.
 macro_rules! wrap_sync {
     ($linker:expr, $interface:expr, $function:expr, |$data:ident $(, $arg:ident : $ty:ty)*| $body:expr) => {{
-        let interface = format!("{}@{}", $interface, $crate::linker::wrap::WASI);
+        let interface = $crate::linker::wrap::versioned($interface);
         $crate::linker::wrap::must_exist($linker, &interface, $function)?;
         $linker.instance(&interface)?.func_wrap(
             $function,

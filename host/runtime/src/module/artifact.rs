@@ -72,7 +72,8 @@ impl Artifact {
     /// # Errors
     /// As [`Artifact::read`].
     pub fn without_policy(path: &Path) -> Result<Artifact, LoadError> {
-        Artifact::read(path, Policy::default_denied(), ModuleOptions::default())
+        let artifact = Artifact::read(path, Policy::default_denied(), ModuleOptions::default())?;
+        Ok(Artifact { policy: Policy::denied_for(&artifact.surface), ..artifact })
     }
 
     /// Looks at a component.
@@ -167,11 +168,8 @@ impl Artifact {
         if self.is_legacy() {
             return self.check_legacy(&imports).map_err(|detail| LoadError::CoreModule { module, detail });
         }
-        if let Some(name) = inspect::of_wasi_0_3(&self.surface) {
-            return Err(LoadError::AsyncWasi { module, sign: format!("it uses {name}") });
-        }
-        if self.policy.wasi() == WasiVersion::P3 {
-            return Err(LoadError::AsyncWasi { module, sign: "its policy says wasi = \"0.3\"".to_owned() });
+        if let Some(reason) = super::wasi_03::refusal(&self.surface, &self.policy) {
+            return Err(LoadError::AsyncWasi { module, reason });
         }
         if imports.iter().any(|import| !import.links()) {
             return Err(LoadError::Imports { module, imports });
@@ -214,6 +212,9 @@ impl Artifact {
         if self.handlers().is_empty() {
             return Err("it exports neither `run` nor `_start`".to_owned());
         }
+        if self.policy.wasi() == WasiVersion::P3 {
+            return Err("its policy says wasi = \"0.3\", which only components can use".to_owned());
+        }
         if !self.policy.fs().is_empty() {
             return Err("its policy grants `fs`, and only components can have folders".to_owned());
         }
@@ -239,12 +240,15 @@ impl Artifact {
     /// The same for a component.
     fn link(&self, engine: &Engine, source: &mut Source) -> Result<(Exports, bool), LoadError> {
         let name = &self.options.name;
-        let (compiled, loaded) = engine.wasm().component(source).map_err(|e| not_loaded(name.clone(), e))?;
+        let wasm = engine
+            .wasm_for(self.policy.wasi())
+            .map_err(|error| LoadError::AsyncWasi { module: name.clone(), reason: format!("{error:#}") })?;
+        let (compiled, loaded) = wasm.component(source).map_err(|e| not_loaded(name.clone(), e))?;
         if let Some(profiles) = engine.wasm().profiles() {
             profiles.begin(&self.options.name, &compiled);
         }
         let mismatch = |detail| LoadError::Mismatch { module: name.clone(), detail };
-        let linker = engine.linker().map_err(|e| mismatch(format!("{e:#}")))?;
+        let linker = engine.linker(self.policy.wasi()).map_err(|e| mismatch(format!("{e:#}")))?;
         let pre = match self.surface.prerelease {
             true => crate::prerelease::linker(linker).and_then(|linker| compiled.link(&linker)),
             false => compiled.link(linker),

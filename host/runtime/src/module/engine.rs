@@ -8,6 +8,7 @@ use crate::wasi::ProtectedPaths;
 use numax_engine::{Preinit, Preinitialised, WasmConfig, WasmEngine};
 use numax_limits::{Capacity, Pools};
 use numax_os::process::raise_open_files;
+use numax_policy::WasiVersion;
 use std::sync::{Arc, OnceLock};
 use wasmtime::component::Linker;
 
@@ -24,6 +25,7 @@ struct Inner {
     protected_paths: ProtectedPaths,
     folder_disks: Arc<FolderDisks>,
     linker: OnceLock<Linker<Data>>,
+    concurrent_linker: OnceLock<Linker<Data>>,
 }
 
 impl Engine {
@@ -51,6 +53,7 @@ impl Engine {
             protected_paths: ProtectedPaths::new(config.cache_dir.clone()),
             folder_disks: FolderDisks::of(config.guarantees.len()).into(),
             linker: OnceLock::new(),
+            concurrent_linker: OnceLock::new(),
             wasm,
             config,
         };
@@ -96,6 +99,14 @@ impl Engine {
         &self.inner.wasm
     }
 
+    /// The engine that runs modules of this version. That of WASI 0.3 is created at its first use, which blocks.
+    pub(crate) fn wasm_for(&self, version: WasiVersion) -> wasmtime::Result<&WasmEngine> {
+        match version {
+            WasiVersion::P2 => Ok(self.wasm()),
+            WasiVersion::P3 => self.wasm().concurrent(),
+        }
+    }
+
     pub(crate) fn config(&self) -> &EngineConfig {
         &self.inner.config
     }
@@ -113,13 +124,17 @@ impl Engine {
         &self.inner.folder_disks
     }
 
-    /// The linker of all modules, built when the first one is loaded.
-    pub(super) fn linker(&self) -> wasmtime::Result<&Linker<Data>> {
-        if let Some(linker) = self.inner.linker.get() {
+    /// The linker of all modules of this version, built when the first one is loaded.
+    pub(super) fn linker(&self, version: WasiVersion) -> wasmtime::Result<&Linker<Data>> {
+        let cell = match version {
+            WasiVersion::P2 => &self.inner.linker,
+            WasiVersion::P3 => &self.inner.concurrent_linker,
+        };
+        if let Some(linker) = cell.get() {
             return Ok(linker);
         }
-        let linker = crate::linker::build(self.wasm().wasmtime())?;
-        Ok(self.inner.linker.get_or_init(|| linker))
+        let linker = crate::linker::build(self.wasm_for(version)?.wasmtime())?;
+        Ok(cell.get_or_init(|| linker))
     }
 }
 

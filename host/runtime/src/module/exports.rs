@@ -19,7 +19,7 @@ pub(crate) struct Exports {
     _loaded: Loaded,
     pub(crate) command: Option<Command>,
     pub(crate) watcher: Option<WatcherIndices>,
-    pub(crate) http: Option<ProxyPre<Data>>,
+    pub(crate) http: Option<Http>,
     pub(crate) lifecycle: Option<lifecycle::WithLifecycleIndices>,
     pub(crate) tick: Option<tick::WithTickIndices>,
     pub(crate) change: Option<change::WithChangeIndices>,
@@ -32,18 +32,58 @@ pub(crate) struct Exports {
     pub(crate) crdt: Option<InstancePre<Data>>,
 }
 
+/// What answers requests.
+pub(crate) enum Http {
+    /// WASI 0.2.
+    Proxy(ProxyPre<Data>),
+    #[cfg(feature = "wasi-03")]
+    Service(wasmtime_wasi_http::p3::bindings::ServicePre<Data>),
+}
+
+impl Http {
+    /// A component that exports both versions is served through WASI 0.3.
+    fn find(names: &[String], pre: &InstancePre<Data>) -> Result<Option<Http>, String> {
+        #[cfg(feature = "wasi-03")]
+        if let name @ Some(_) = Handler::Service.among(names) {
+            let service = || wasmtime_wasi_http::p3::bindings::ServicePre::new(pre.clone());
+            return Ok(optional(name, service)?.map(Http::Service));
+        }
+        optional(Handler::Http.among(names), || ProxyPre::new(pre.clone()).map(Http::Proxy))
+    }
+}
+
 /// What is run to its end.
 pub(crate) enum Command {
     Component(CommandPre<Data>),
+    #[cfg(feature = "wasi-03")]
+    Concurrent(wasmtime_wasi::p3::bindings::CommandPre<Data>),
     Legacy(Program),
 }
 
 impl Command {
+    /// A component that exports both versions is run through WASI 0.3.
+    fn find(names: &[String], pre: &InstancePre<Data>) -> Result<Option<Command>, String> {
+        #[cfg(feature = "wasi-03")]
+        if let name @ Some(_) = names.iter().find(|name| name.starts_with("wasi:cli/run@0.3.")) {
+            let command = || wasmtime_wasi::p3::bindings::CommandPre::new(pre.clone());
+            return Ok(optional(name, command)?.map(Command::Concurrent));
+        }
+        optional(Handler::Run.among(names), || CommandPre::new(pre.clone()).map(Command::Component))
+    }
+
     /// Makes an instance and runs it. The inner result is the guest's own; the last turn is left open.
     pub(crate) async fn run(&self, store: &mut Store<Data>) -> wasmtime::Result<Result<(), ()>> {
         match self {
             Command::Component(pre) => {
                 pre.instantiate_async(&mut *store).await?.wasi_cli_run().call_run(store).await
+            }
+            #[cfg(feature = "wasi-03")]
+            Command::Concurrent(pre) => {
+                let command = pre.instantiate_async(&mut *store).await?;
+                crate::instance::concurrent::drive(store, move |accessor| {
+                    Box::pin(async move { command.wasi_cli_run().call_run(accessor).await })
+                })
+                .await
             }
             Command::Legacy(program) => program.run(store).await.map(Ok),
         }
@@ -72,25 +112,13 @@ impl Exports {
         let has = |handler: Handler| {
             handler.among(names).filter(|name| prerelease.is_none() || name.starts_with("wasi:"))
         };
-        fn optional<P>(
-            name: Option<&String>,
-            make: impl FnOnce() -> wasmtime::Result<P>,
-        ) -> Result<Option<P>, String> {
-            match name {
-                None => Ok(None),
-                Some(name) => match make() {
-                    Ok(found) => Ok(Some(found)),
-                    Err(e) => Err(format!("its export {name} has the wrong type: {e:#}")),
-                },
-            }
-        }
         let watcher = has(Handler::Watcher);
         Ok(Exports {
             watcher: optional(watcher, || {
                 WatcherIndices::new(pre.component(), watcher.map_or("", String::as_str))
             })?,
-            command: optional(has(Handler::Run), || CommandPre::new(pre.clone()).map(Command::Component))?,
-            http: optional(has(Handler::Http), || ProxyPre::new(pre.clone()))?,
+            command: Command::find(names, pre)?,
+            http: Http::find(names, pre)?,
             lifecycle: optional(has(Handler::Lifecycle), || lifecycle::WithLifecycleIndices::new(pre))?,
             tick: optional(has(Handler::Tick), || tick::WithTickIndices::new(pre))?,
             change: optional(has(Handler::Change), || change::WithChangeIndices::new(pre))?,
@@ -120,4 +148,12 @@ impl Exports {
             peer: self.peer.is_some(),
         }
     }
+}
+
+/// The bindings of the export with this name, if there is one.
+fn optional<P>(
+    name: Option<&String>,
+    make: impl FnOnce() -> wasmtime::Result<P>,
+) -> Result<Option<P>, String> {
+    name.map(|name| make().map_err(|e| format!("its export {name} has the wrong type: {e:#}"))).transpose()
 }

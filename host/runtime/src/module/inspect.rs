@@ -4,7 +4,7 @@ use crate::error::{ImportReport, ImportStatus};
 use crate::import_table::{self, Interface, Needs};
 use numax_policy::prerelease::replacements;
 use numax_policy::text::suggest;
-use numax_policy::{Capability, Policy, Surface, denial};
+use numax_policy::{Capability, Policy, Surface, WasiVersion, denial};
 use std::collections::{BTreeSet, HashMap};
 
 /// The parts of `namespace:package/interface@version`.
@@ -71,8 +71,10 @@ fn status(name: &str, functions: &[&str], policy: &Policy) -> ImportStatus {
     let wanted = Named::parse(name);
     let types =
         import_table::TYPES_ONLY.iter().map(|&(name, version)| Interface { name, version, functions: &[] });
-    let versions: Vec<_> =
-        import_table::interfaces().copied().chain(types).filter(|i| i.name == wanted.interface).collect();
+    let is_async = cfg!(feature = "wasi-03") && WasiVersion::of(name) == WasiVersion::P3;
+    let added = import_table::wasi_03::INTERFACES.iter().copied().filter(|_| is_async);
+    let all = import_table::interfaces().copied().chain(types).chain(added);
+    let versions: Vec<_> = all.filter(|i| i.name == wanted.interface).collect();
     let Some(newest) = versions.last() else {
         let known: Vec<_> = import_table::interfaces().map(|interface| interface.name).collect();
         return ImportStatus::Unknown { meant: suggest(wanted.interface, &known) };
@@ -88,15 +90,6 @@ fn status(name: &str, functions: &[&str], policy: &Policy) -> ImportStatus {
         Some(line) => ImportStatus::Denied { line },
         None => ImportStatus::Provided,
     }
-}
-
-/// An import or export that belongs to WASI 0.3, if there is one.
-pub(super) fn of_wasi_0_3(surface: &Surface) -> Option<&String> {
-    surface
-        .exports
-        .iter()
-        .chain(&surface.imports)
-        .find(|name| name.starts_with("wasi:") && name.contains("@0.3."))
 }
 
 /// The policy line without which every call of an interface is denied, if the policy has nothing of the kind.

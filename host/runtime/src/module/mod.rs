@@ -10,6 +10,7 @@ mod js_advisory;
 mod quotas;
 mod spin;
 mod state;
+mod wasi_03;
 
 use crate::error::LoadError;
 use crate::grant::ModuleGrant;
@@ -25,7 +26,7 @@ pub use artifact::Artifact;
 pub use documents::{DocumentAccess, Permission};
 pub use engine::Engine;
 pub use engine_config::EngineConfig;
-pub(crate) use exports::Exports;
+pub(crate) use exports::{Exports, Http};
 pub(crate) use quotas::MAX_WAITING_CHANGES;
 
 /// What a module is given beside its policy.
@@ -54,7 +55,7 @@ pub struct ModuleOptions {
 pub struct ModuleKind {
     /// `wasi:cli/run`: it is run to its end.
     pub command: bool,
-    /// `wasi:http/incoming-handler`, or files: it answers requests.
+    /// `wasi:http/incoming-handler`, `wasi:http/handler` or files: it answers requests.
     pub http: bool,
     /// `lifecycle`: it is called at its start and end.
     pub lifecycle: bool,

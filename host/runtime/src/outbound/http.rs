@@ -3,6 +3,7 @@
 use super::pacing::Paced;
 use super::{Lingering, Network};
 use crate::gate::Gate;
+use crate::gate::settled_body::{SettledBody, Source};
 use crate::grant::Cost;
 use bytes::Bytes;
 use http::header::{CONNECTION, HeaderValue};
@@ -13,7 +14,7 @@ use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use numax_http::ReadBudget;
-use numax_http::headers::join_cookies;
+use numax_http::headers::{content_length, join_cookies};
 use numax_policy::Capability;
 use numax_policy::network::{Host, Outbound, is_public};
 use std::io::ErrorKind;
@@ -24,6 +25,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::net::TcpStream;
+use tokio::sync::watch;
 use tokio::time::{Instant, Sleep, sleep, timeout, timeout_at};
 use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
@@ -46,7 +48,11 @@ pub(crate) fn send(
     mut request: Request<WasiBody>,
     options: RequestOptions,
 ) -> impl Future<Output = Result<Exchange, Error>> + Send {
-    let tag = gate.tag();
+    let (settled, is_concurrent) = (gate.settled(), gate.progress().is_some());
+    if is_concurrent && !request.body().is_end_stream() {
+        let (length, source) = (content_length(request.headers()), watch::Sender::new(Source::Ahead));
+        request = request.map(|body| SettledBody::new(body, gate.clone(), false, source).gated(length, None));
+    }
     // At once, so that requests which wait are counted too, and refused ones hold no head.
     let admitted = origin(&network, request.uri()).and_then(|origin| {
         *request.uri_mut() = request.uri().path_and_query().cloned().map(Uri::from).unwrap_or_default();
@@ -56,6 +62,7 @@ pub(crate) fn send(
         Ok((origin, request, network.socket_permit().ok_or(Error::ConnectionLimitReached)?))
     });
     async move {
+        let tag = settled.await.ok_or(Error::ConnectionTerminated)?;
         if !gate.wait(tag).await {
             return Err(Error::InternalError(Some("the log failed".to_owned())));
         }
@@ -95,12 +102,17 @@ pub(crate) fn send(
             .ok_or(Error::HttpProtocolError)?;
         let answer = answer.map_err(|_| Error::HttpResponseTimeout)??;
         let silence = options.between_bytes_timeout;
+        let of_body = is_concurrent.then(|| permit.clone());
         let held = async move {
-            let _held = (connection, permit);
+            let _permit = permit;
+            if is_concurrent {
+                // A WASI 0.3 guest can wait for this future, to learn that its request was sent.
+                return connection.await.map_err(|_| Error::ConnectionTerminated)?.map_err(Error::from);
+            }
             std::future::pending().await
         };
         Ok((
-            answer.map(|body| Timed { body, silence, deadline, end: None }.boxed_unsync()),
+            answer.map(|body| Timed { body, silence, deadline, end: None, _permit: of_body }.boxed_unsync()),
             Box::new(held) as _,
         ))
     }
@@ -213,6 +225,8 @@ struct Timed {
     silence: Option<Duration>,
     deadline: Option<Instant>,
     end: Option<Pin<Box<Sleep>>>,
+    /// For WASI 0.3, where the response can outlive the future that holds the connection.
+    _permit: Option<Arc<Lingering>>,
 }
 
 impl Body for Timed {

@@ -38,7 +38,8 @@ pub(super) fn new_store(
     let quota = grant.policy().quotas().cpu_ms_per_run.map(Duration::from_millis);
     // A command is started by the operator, who sees how long it takes. All else is asked for by others.
     let quota = quota.or_else(|| matches!(stdio, Stdio::Log).then(|| engine.config().call_cpu));
-    let cpu = Arc::new(CpuMeter::new(quota, grant.processors().clone(), engine.wasm().ticks()));
+    let wasm = engine.wasm_for(grant.policy().wasi()).map_err(|e| RunError::Unavailable(format!("{e:#}")))?;
+    let cpu = Arc::new(CpuMeter::new(quota, grant.processors().clone(), wasm.ticks()));
     let mut session =
         Session::new(grant.clone(), runtime.backend().clone(), runtime.inner.node.clone(), cpu.clone(), role);
     let mut table = ResourceTable::new();
@@ -71,6 +72,8 @@ pub(super) fn new_store(
             .crdt
             .clone()
             .map(|component| crate::instance::Merger::Linked { component, overhead: module.overhead() }),
+        #[cfg(feature = "wasi-03")]
+        concurrent: crate::instance::concurrent::Concurrent::default(),
         outputs: Outputs::default(),
         errors,
         disk: module.state().disk.clone(),
@@ -78,13 +81,15 @@ pub(super) fn new_store(
         cpu: cpu.clone(),
         deterministic,
     };
-    let mut store = Store::new(engine.wasm().wasmtime(), data);
+    let mut store = Store::new(wasm.wasmtime(), data);
     store.limiter_async(|data| &mut data.session.memory);
     // With room for resources of the guest's own, so that the host's table is full first and says why.
     store.set_max_component_handles(2 * MAX_HANDLES);
     store.set_hostcall_fuel(HOSTCALL_BYTES);
     if store.data().deterministic.is_none() {
         store.call_hook_async(Preempt);
+        #[cfg(feature = "wasi-03")]
+        crate::instance::concurrent::install_hook(&mut store);
         let engine = engine.clone();
         store.epoch_deadline_callback(move |store| {
             if let Some(profiles) = engine.wasm().profiles() {

@@ -71,9 +71,9 @@ impl Invoker {
             return fail(withdrawn());
         }
         let upload = request.extensions().get().cloned();
-        let (sender, receiver) = oneshot::channel();
+        let ((sender, receiver), limit) = (oneshot::channel(), self.config.timeout);
         let mut call: Call = Box::pin(schedule(self.heavy.clone(), pool.clone(), move |pool| {
-            pool.run(request, client, sender)
+            pool.run(request, client, sender, limit)
         }));
         let (head, result) = self.wait_for_head(pool, &mut call, receiver, upload).await;
         let Some(head) = head else {
@@ -164,7 +164,7 @@ impl Invoker {
         }
         let copies = gate.confirm(written).await?;
         let mut response = response.unwrap_or_else(|code| {
-            if failures.grant.may_log(&[&code.to_string()]) {
+            if failures.grant.may_log(&[&code]) {
                 tracing::warn!(module = failures.grant.name(), %code, "the guest responded with an error code");
             }
             plain(StatusCode::BAD_GATEWAY, "the module responded with an error code")

@@ -1,5 +1,6 @@
 //! Requests without a listener, one after the other: for runs that repeat, and whose requests are written down.
 
+use super::config::HttpConfig;
 use super::instances::Head;
 use super::reply::{body_of, failed, forbidden, plain};
 use super::routes::Routes;
@@ -50,7 +51,7 @@ impl HttpScript {
         }
         let request = request.map(body_of);
         let (head, response) = oneshot::channel();
-        let mut run = pin!(pool.clone().run(request, client, head));
+        let mut run = pin!(pool.clone().run(request, client, head, HttpConfig::default().timeout));
         let has_head = AtomicBool::new(false);
         let mut read = pin!(async {
             let head = unconstrained(response).await.ok()?;

@@ -11,6 +11,7 @@
 //! | clocks | stand still at zero; waiting for one traps. Standard libraries read clocks without being asked to, so reading must work; a wait that never ends must not |
 //! | standard output and error | granted: to the log |
 
+mod async_writer;
 mod clocks;
 pub(crate) mod disk;
 mod file_reader;

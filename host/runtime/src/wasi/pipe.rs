@@ -1,5 +1,6 @@
 //! Standard output and error of a command whose caller is elsewhere: a caller that is slow makes the guest wait.
 
+use super::async_writer::async_writer;
 use bytes::Bytes;
 use std::future::poll_fn;
 use std::task::{Context, Poll, Waker};
@@ -39,8 +40,7 @@ impl IsTerminal for Pipe {
 
 impl StdoutStream for Pipe {
     fn async_stream(&self) -> Box<dyn AsyncWrite + Send + Sync> {
-        // Only WASI 0.3 asks for it.
-        Box::new(tokio::io::sink())
+        async_writer(self.p2_stream())
     }
 
     fn p2_stream(&self) -> Box<dyn OutputStream> {

@@ -1,5 +1,6 @@
 //! Standard output and error of a guest, line by line into the log.
 
+use super::async_writer::async_writer;
 use crate::grant::ModuleGrant;
 use bytes::Bytes;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -86,8 +87,7 @@ impl IsTerminal for LineLog {
 
 impl StdoutStream for LineLog {
     fn async_stream(&self) -> Box<dyn AsyncWrite + Send + Sync> {
-        // Only WASI 0.3 asks for it.
-        Box::new(tokio::io::sink())
+        async_writer(self.p2_stream())
     }
 
     fn p2_stream(&self) -> Box<dyn OutputStream> {

@@ -1,6 +1,7 @@
 //! An output of a command that shares it with the node's log. A command that writes too much has to wait; dropping
 //! instead would lose its last words, which say why it failed.
 
+use super::async_writer::async_writer;
 use crate::grant::{LOOK_AGAIN, ModuleGrant};
 use bytes::Bytes;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -55,9 +56,8 @@ impl<S: IsTerminal> IsTerminal for Throttled<S> {
 }
 
 impl<S: StdoutStream> StdoutStream for Throttled<S> {
-    // For WASI 0.3, which is not linked.
     fn async_stream(&self) -> Box<dyn AsyncWrite + Send + Sync> {
-        self.inner.async_stream()
+        async_writer(self.p2_stream())
     }
 
     fn p2_stream(&self) -> Box<dyn OutputStream> {

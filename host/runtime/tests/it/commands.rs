@@ -180,3 +180,11 @@ async fn the_parts_of_a_composed_component_pass_strings_to_each_other() {
     let (node, module) = (Node::new(), artifact.unwrap().load(&engine()).unwrap());
     assert_eq!(Runtime::new(engine(), node.backend()).run_command(&module).await.unwrap(), 0);
 }
+
+crate::wasi3::with_wasi_03! {
+    a_return_and_an_exit_with_zero_commit
+    a_failure_and_an_exit_with_another_code_roll_back
+    a_trap_rolls_back_and_says_where
+    memory_is_limited_by_the_quota
+    a_loop_without_end_is_stopped_by_the_quota
+}

@@ -297,3 +297,18 @@ async fn a_command_whose_commit_fails_has_failed() {
     }
     assert_eq!(node.counter("a"), 0);
 }
+
+crate::wasi3::with_wasi_03! {
+    a_commit_that_fails_before_the_head_is_a_503_without_a_byte_of_the_guest
+    a_commit_that_fails_after_the_head_cuts_the_answer_and_stops_the_guest
+    a_sync_that_fails_before_the_head_is_a_503_without_a_byte_of_the_guest
+    a_sync_that_fails_after_the_head_cuts_the_answer_and_stops_the_guest
+    a_sync_that_fails_behind_the_last_byte_withholds_it
+    an_answer_without_a_body_waits_for_the_batch_before_it_and_for_no_later_one
+    what_a_guest_has_only_read_leaves_when_it_is_durable_or_not_at_all
+    a_guest_whose_batch_was_lost_does_not_run_on_even_if_it_writes_nothing
+    an_instance_that_saw_what_was_lost_serves_no_more
+    a_command_whose_sync_fails_has_failed
+    what_writes_nothing_goes_on_when_commits_fail
+    a_command_whose_commit_fails_has_failed
+}

@@ -225,18 +225,6 @@ fn a_component_without_anything_to_call_is_refused() {
     }
 }
 
-#[test]
-fn wasi_0_3_is_refused_with_the_reason() {
-    for import in ["wasi:http/types@0.3.0", "wasi:cli/stdout@0.3.0-rc-2026-03-15"] {
-        let e = refused(importing(&[import])).to_string();
-        assert!(e.contains(import) && e.contains("commit points") && e.contains("for WASI 0.2"), "{e}");
-        assert!(e.contains("wasm32-wasip2") && e.contains("http-rust-p2"), "{e}");
-    }
-    let p = policy("version = 1\nwasi = \"0.3\"\n");
-    let e = Module::load(&engine(), Guest::Web.path(), p, named("web")).unwrap_err();
-    assert!(matches!(e, LoadError::AsyncWasi { .. }) && e.to_string().contains("wasi = \"0.3\""), "{e}");
-}
-
 /// An engine with this cache.
 fn caching(dir: &Path) -> Engine {
     Engine::new(EngineConfig {

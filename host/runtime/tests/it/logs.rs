@@ -1,11 +1,22 @@
 //! What the program logs, for tests to look at: by the name of a module, so that tests side by side do not mix.
 
+use std::cell::Cell;
 use std::fmt::{Debug, Write};
 use std::sync::{Mutex, Once};
 use tracing::field::{Field, Visit};
 use tracing::{Event, Metadata, Subscriber, span};
 
 static LINES: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
+thread_local! {
+    /// Whether this thread repeats a test with the guests of WASI 0.3.
+    pub static IS_WASI_03: Cell<bool> = const { Cell::new(false) };
+}
+
+/// The name of a test's module. The two runs of a repeated test use different ones, so that their logs do not mix.
+pub fn module_name(name: &str) -> String {
+    if IS_WASI_03.get() { name.replacen('-', "-03-", 1) } else { name.to_owned() }
+}
 
 struct Collector;
 
@@ -53,5 +64,6 @@ pub fn start() {
 
 /// What has been logged with a module's name in it.
 pub fn of(module: &str) -> Vec<String> {
-    LINES.lock().unwrap().iter().filter(|line| line.contains(module)).cloned().collect()
+    let module = module_name(module);
+    LINES.lock().unwrap().iter().filter(|line| line.contains(&module)).cloned().collect()
 }

@@ -2,7 +2,7 @@
 
 use crate::guests::Guest;
 use crate::held::{Held, Hold};
-use crate::logs;
+use crate::{logs, wasi3};
 use bytes::Bytes;
 use numax_crdt::{Batch, Key, Kind, NodeId, Op, RowName, codec::Reader};
 use numax_os::files::Space;
@@ -80,7 +80,10 @@ pub fn load_with(
     options: ModuleOptions,
 ) -> Module {
     logs::start();
-    let options = ModuleOptions { name: name.to_owned(), ..options };
+    let options = ModuleOptions { name: logs::module_name(name), ..options };
+    if logs::IS_WASI_03.get() {
+        return wasi3::substitute(engine, guest, policy_text, options);
+    }
     Module::load(engine, guest.path(), policy(policy_text), options).unwrap()
 }
 

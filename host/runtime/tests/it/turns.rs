@@ -402,3 +402,30 @@ async fn a_lock_that_a_wait_releases_is_logged_once() {
         assert_eq!(warnings(), expected, "{path}");
     }
 }
+
+// The others test functions that only WASI 0.2 has. `wasi3/outbound.rs` has the requests to the outside.
+crate::wasi3::with_wasi_03! {
+    every_commit_point_of_an_answer_ends_a_turn
+    a_trap_in_the_middle_of_a_body_cuts_it_and_leaves_nothing_of_its_turn
+    a_body_that_is_not_finished_is_cut
+    a_trap_before_the_head_is_a_500_and_nothing_else
+    standard_output_leaves_the_turn_open_and_goes_to_the_log
+    trailers_come_whole_after_the_batch_before_them
+    trailers_stay_when_the_batch_before_them_fails
+    the_last_byte_of_an_announced_body_leaves_with_its_end
+    an_announced_body_of_no_bytes_is_over_when_the_guest_says_so
+    a_guest_that_traps_behind_its_last_byte_has_not_answered
+    a_client_that_leaves_while_the_guest_waits_takes_nothing_back
+    a_client_that_leaves_while_the_guest_computes_rolls_its_turn_back
+    a_denied_call_is_an_answer_and_the_turn_goes_on
+    an_answer_that_says_the_server_failed_takes_its_turn_back
+    a_guest_takes_its_turn_back_and_goes_on
+    who_holds_a_lock_reads_and_writes_with_nobody_in_between
+    a_turn_holds_a_hundred_locks_and_no_more
+    what_is_no_commit_point_leaves_the_turn_open
+    two_instances_on_one_key_do_not_disturb_each_other
+    open_turns_on_one_key_are_added_and_not_seen_by_others
+    a_body_of_another_length_than_announced_is_told_with_its_module
+    an_exit_in_a_handler_is_called_that
+    a_lock_that_a_wait_releases_is_logged_once
+}

@@ -173,6 +173,6 @@ impl Bucket {
     }
 }
 
-fn memory_of(keys: &[String]) -> usize {
+pub(super) fn memory_of(keys: &[String]) -> usize {
     keys.iter().map(|key| size_of::<String>() + key.len()).sum()
 }

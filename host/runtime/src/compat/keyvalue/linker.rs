@@ -6,7 +6,7 @@ use super::{Answer, Failure};
 use crate::grant::SessionError;
 use crate::instance::Data;
 use wasmtime::Result;
-use wasmtime::component::{ComponentType, Linker, LinkerInstance, Lower, Resource, ResourceType};
+use wasmtime::component::{ComponentType, Lift, Linker, LinkerInstance, Lower, Resource, ResourceType};
 
 type Instance<'a> = LinkerInstance<'a, Data>;
 type Handle = Resource<Bucket>;
@@ -23,10 +23,9 @@ enum Error {
     Other(String),
 }
 
-#[derive(ComponentType, Lower)]
+#[derive(ComponentType, Lift, Lower)]
 #[component(variant)]
-#[expect(dead_code, reason = "part of the interface's type; every granted store exists")]
-enum SpinError {
+pub(super) enum SpinError {
     #[component(name = "store-table-full")]
     StoreTableFull,
     #[component(name = "no-such-store")]
@@ -72,7 +71,7 @@ impl From<SessionError> for SpinError {
 }
 
 /// Separates what the guest is told from what stops it.
-fn told<T, E: From<SessionError>>(answer: Answer<T>, data: &mut Data) -> Result<Result<T, E>> {
+pub(super) fn told<T, E: From<SessionError>>(answer: Answer<T>, data: &mut Data) -> Result<Result<T, E>> {
     match answer {
         Ok(value) => Ok(Ok(value)),
         Err(Failure::Guest(error)) => {
@@ -100,7 +99,7 @@ macro_rules! on_bucket {
     };
 }
 
-fn resource<T: Send + 'static>(l: &mut Instance<'_>, name: &str) -> Result<()> {
+pub(super) fn resource<T: Send + 'static>(l: &mut Instance<'_>, name: &str) -> Result<()> {
     l.resource(name, ResourceType::host::<T>(), |mut cx, rep| {
         cx.data_mut().table.delete(Resource::<T>::new_own(rep))?;
         Ok(())

@@ -12,6 +12,8 @@
 mod atomics;
 mod bucket;
 mod linker;
+#[cfg(feature = "wasi-03")]
+pub(super) mod spin_async;
 mod watcher;
 
 pub(super) use linker::add_to_linker;

@@ -1,30 +1,37 @@
 //! Creates the instances that serve requests, and keeps those that may be reused.
 
+mod proxy;
+#[cfg(feature = "wasi-03")]
+mod service;
+
 use super::blobs::{Conditions, Download};
 use super::failure::with_stderr;
 use super::kept::Kept;
 use crate::error::RunError;
 use crate::gate::{Gate, Tag};
-use crate::module::Module;
+use crate::instance::Data;
+use crate::module::{Http, Module};
 use crate::runtime::{Runtime, Slot, begin_call, classify};
-use http::{Method, Request, Response, StatusCode};
+use http::{Method, Request, Response};
 use numax_crdt::Dot;
 use numax_http::Client;
 use numax_http::files::Readers;
 use numax_http::headers::join_cookies;
 use numax_limits::{Account, IdleInstances, metered};
+use numax_traces::Span;
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
+use wasmtime_wasi_http::WasiBody;
 use wasmtime_wasi_http::p2::bindings::Proxy;
-use wasmtime_wasi_http::p2::bindings::http::types::{ErrorCode, Scheme};
-use wasmtime_wasi_http::{WasiBody, WasiHttpView};
 
 /// Idle instances of one module on one worker. More are left over from a burst, and would only hold memory.
 const MAX_IDLE: usize = 64;
+
+/// A guest's response, or the description of the error code that it has returned instead.
+type GuestResponse = Result<Response<WasiBody>, String>;
 
 /// A response as the guest has set it.
 pub(super) struct Head {
@@ -36,7 +43,7 @@ pub(super) struct Head {
     pub(super) stderr: String,
     /// The file that the host sends in the place of the body.
     pub(super) download: Option<Box<Download>>,
-    pub(super) response: Result<Response<WasiBody>, ErrorCode>,
+    pub(super) response: GuestResponse,
 }
 
 /// The instances of one version of a module on one worker.
@@ -53,10 +60,17 @@ pub(super) struct InstancePool {
 
 struct Instance {
     slot: Slot,
-    proxy: Proxy,
+    handler: Handler,
     uses: u64,
     idle_since: Instant,
     kept: Kept,
+}
+
+enum Handler {
+    /// WASI 0.2.
+    Proxy(Proxy),
+    #[cfg(feature = "wasi-03")]
+    Service(Arc<wasmtime_wasi_http::p3::bindings::Service>),
 }
 
 impl InstancePool {
@@ -92,14 +106,19 @@ impl InstancePool {
     }
 
     /// Waits for an instance, and runs the guest until it returns. Sends the response to `head` as soon as the guest sets it.
+    /// The body of a WASI 0.3 response may be silent for `timeout`.
     pub(super) async fn run(
         self: Arc<Self>,
         mut request: Request<WasiBody>,
         client: Client,
         head: oneshot::Sender<Head>,
+        timeout: Duration,
     ) -> Result<(), RunError> {
         let grant = self.module.grant();
-        let mut instance = self.runtime.admit(grant, || self.reuse_or_create()).await?;
+        let queue = Span::queue("instance");
+        let instance = self.runtime.admit(grant, || self.reuse_or_create()).await;
+        queue.end(&instance);
+        let mut instance = instance?;
         // The request may have been queued for seconds.
         if self.withdrawn.is_cancelled() {
             return Err(withdrawn());
@@ -107,7 +126,10 @@ impl InstancePool {
         join_cookies(request.headers_mut());
         begin_call(&mut instance.slot.store)?;
         let (meter, body) = (instance.slot.store.data().cpu.clone(), request.extensions_mut().remove());
-        let result = metered(&meter, Box::pin(instance.call(request, client, head))).await;
+        let guest = Span::child("guest");
+        let result =
+            guest.wrap(metered(&meter, Box::pin(instance.call(request, client, head, timeout)))).await;
+        guest.end(&result);
         let data = instance.slot.store.data_mut();
         let was_unavailable = data.session.take_unavailable();
         let has_succeeded = result.map_err(|error| match classify(error, &self.module) {
@@ -151,14 +173,20 @@ impl InstancePool {
         let mut slot = self.runtime.request_slot(&self.module)?;
         let meter = slot.store.data().cpu.clone();
         let instantiate = async {
-            let proxy = http.instantiate_async(&mut slot.store).await?;
+            let handler = match http {
+                Http::Proxy(pre) => Handler::Proxy(pre.instantiate_async(&mut slot.store).await?),
+                #[cfg(feature = "wasi-03")]
+                Http::Service(pre) => {
+                    Handler::Service(Arc::new(pre.instantiate_async(&mut slot.store).await?))
+                }
+            };
             // Start functions can return without having passed a CPU check.
             slot.store.data_mut().session.preempt().await?;
-            wasmtime::Result::<_>::Ok(proxy)
+            wasmtime::Result::<_>::Ok(handler)
         };
-        let proxy = metered(&meter, Box::pin(instantiate)).await.map_err(|e| classify(e, &self.module))?;
+        let handler = metered(&meter, Box::pin(instantiate)).await.map_err(|e| classify(e, &self.module))?;
         slot.store.data_mut().session.memory.started();
-        Ok(Instance { slot, proxy, uses: 0, idle_since: Instant::now(), kept: Kept::default() })
+        Ok(Instance { slot, handler, uses: 0, idle_since: Instant::now(), kept: Kept::default() })
     }
 }
 
@@ -183,46 +211,54 @@ impl Instance {
         request: Request<WasiBody>,
         client: Client,
         head: oneshot::Sender<Head>,
+        #[cfg_attr(not(feature = "wasi-03"), expect(unused_variables, reason = "only for WASI 0.3"))]
+        timeout: Duration,
     ) -> wasmtime::Result<bool> {
         let store = &mut self.slot.store;
-        let data = store.data_mut();
-        let (gate, errors) = (data.session.gate().clone(), data.errors.clone());
-        // What the instance wrote after its previous response does not belong to this request.
-        gate.take_written();
-        errors.take_said();
-        let live = data.session.live.clone();
-        live.begin_request(request.method() == Method::GET);
-        let (offers, conditions) = (data.session.blobs.offers.clone(), Conditions::of(&request));
-        offers.begin_request();
-        data.outputs.is_head = request.method() == Method::HEAD;
-        data.session.client = Some(client.address.ip());
-        let scheme = if client.is_https { Scheme::Https } else { Scheme::Http };
-        let request = data.http().new_incoming_request(scheme, request)?;
-        // A reused instance could keep every request, so the headers count as its memory.
-        let request = crate::linker::headers::counted(data, request)?;
-        let has_succeeded = Arc::new(AtomicBool::new(false));
-        let outcome = has_succeeded.clone();
-        // The callback runs inside `response-outparam.set`, after its commit.
-        let out = data.http().new_response_outparam_from_callback(move |mut response| {
-            outcome.store(
-                response.as_ref().is_ok_and(|it| it.status() != StatusCode::INTERNAL_SERVER_ERROR),
-                Relaxed,
-            );
-            if let (Some(plan), Ok(response)) = (live.finish(), &mut response) {
-                response.extensions_mut().insert(plan);
+        let respond = begin_request(store.data_mut(), &request, client, head);
+        let has_succeeded = match &self.handler {
+            Handler::Proxy(handler) => proxy::call(store, handler, request, client, respond).await?,
+            #[cfg(feature = "wasi-03")]
+            Handler::Service(handler) => {
+                // Boxed, so that requests of WASI 0.2 do not carry this future.
+                Box::pin(service::call(store, handler.clone(), request, client, respond, timeout)).await?
             }
-            let offers = offers.finish();
-            let download =
-                response.as_mut().ok().and_then(|response| Download::take(response, offers, conditions));
-            let (tag, written) = (gate.tag(), gate.take_written());
-            // This fails if the client has left. The guest notices that when it writes the body.
-            let _ = head.send(Head { tag, written, gate, stderr: errors.take_said(), download, response });
-        })?;
-        self.proxy.wasi_http_incoming_handler().call_handle(&mut *store, request, out).await?;
+        };
         // Returning is a commit point.
         store.data_mut().session.commit().await?;
         store.data_mut().session.end_uploads().await;
-        Ok(has_succeeded.load(Relaxed) && store.data().outputs.bodies.is_empty())
+        Ok(has_succeeded && store.data().outputs.bodies.is_empty())
+    }
+}
+
+/// Resets what an instance keeps for each request. Returns the function that sends the response, to be called after the
+/// commit before it.
+fn begin_request(
+    data: &mut Data,
+    request: &Request<WasiBody>,
+    client: Client,
+    head: oneshot::Sender<Head>,
+) -> impl FnOnce(GuestResponse) + Send + Sync + use<> {
+    let (gate, errors) = (data.session.gate().clone(), data.errors.clone());
+    // What the instance wrote after its previous response does not belong to this request.
+    gate.take_written();
+    errors.take_said();
+    let live = data.session.live.clone();
+    live.begin_request(request.method() == Method::GET);
+    let (offers, conditions) = (data.session.blobs.offers.clone(), Conditions::of(request));
+    offers.begin_request();
+    data.outputs.is_head = request.method() == Method::HEAD;
+    data.session.client = Some(client.address.ip());
+    move |mut response: GuestResponse| {
+        if let (Some(plan), Ok(response)) = (live.finish(), &mut response) {
+            response.extensions_mut().insert(plan);
+        }
+        let offers = offers.finish();
+        let download =
+            response.as_mut().ok().and_then(|response| Download::take(response, offers, conditions));
+        let (tag, written) = (gate.tag(), gate.take_written());
+        // This fails if the client has left. The guest notices that when it writes the body.
+        let _ = head.send(Head { tag, written, gate, stderr: errors.take_said(), download, response });
     }
 }
 

@@ -1,0 +1,83 @@
+//! WASI 0.3, with the guests in `tests/wasi3`.
+//!
+//! The tests of turns, failed commits and commands also run with those guests: see [`with_wasi_03`].
+
+mod limits;
+mod loading;
+mod outbound;
+mod services;
+mod spin;
+
+use crate::guests::Guest;
+use crate::node::{Node, OPEN, engine, policy, soon};
+use crate::server::{Server, serve};
+use crate::{compat, logs};
+use numax_runtime::{Engine, Module, ModuleOptions};
+use std::path::PathBuf;
+use std::sync::LazyLock;
+use std::time::Duration;
+use wit_bindgen_core::wit_parser::Resolve;
+
+static GUESTS: LazyLock<PathBuf> = LazyLock::new(|| {
+    let mut resolve = Resolve::default();
+    let package = resolve.push_source("spin.wit", include_str!("../../wasi3/spin.wit")).unwrap();
+    compat::guest("wasi3", resolve, package).with_file_name("examples")
+});
+
+/// Runs these tests of the enclosing module again. `Guest::Turns` and `Guest::Command` then load their WASI 0.3 versions.
+macro_rules! with_wasi_03 {
+    ($($test:ident)*) => {
+        mod wasi3 {$(
+            #[test]
+            fn $test() {
+                // On a thread of its own, because the harness can run several tests on one.
+                let test = std::thread::spawn(|| {
+                    crate::logs::IS_WASI_03.set(true);
+                    super::$test();
+                });
+                test.join().unwrap();
+            }
+        )*}
+    };
+}
+pub(crate) use with_wasi_03;
+
+/// The WASI 0.3 version of a guest.
+pub fn substitute(engine: &Engine, guest: Guest, policy_text: &str, options: ModuleOptions) -> Module {
+    logs::start();
+    Module::load(engine, path(guest), policy(&format!("wasi = '0.3'\n{policy_text}")), options).unwrap()
+}
+
+fn path(guest: Guest) -> PathBuf {
+    GUESTS.join(match guest {
+        Guest::Turns => "wasi3_service.wasm",
+        Guest::Command => "wasi3_command.wasm",
+        other => panic!("{other:?} has no version for WASI 0.3"),
+    })
+}
+
+fn named(name: &str) -> ModuleOptions {
+    ModuleOptions { name: name.to_owned(), ..ModuleOptions::default() }
+}
+
+fn load_service(name: &str, policy_text: &str) -> Module {
+    substitute(&engine(), Guest::Turns, policy_text, named(name))
+}
+
+/// Serves the service with these lines added to its policy.
+async fn service(node: &Node, name: &str, lines: &str) -> Server {
+    serve(node, load_service(name, &format!("{OPEN}{lines}"))).await
+}
+
+async fn until(what: &str, condition: impl Fn() -> bool) {
+    soon(what, async {
+        while !condition() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    })
+    .await;
+}
+
+async fn logged(module: &str, text: &str) {
+    until(text, || logs::of(module).iter().any(|line| line.contains(text))).await;
+}
