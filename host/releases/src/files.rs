@@ -6,10 +6,14 @@ use bytes::Bytes;
 use numax_blobs::{Upload, read, remove_file, stat};
 use numax_crdt::{Key, Kind};
 use numax_replica::{Draft, DraftError, Reader, Replica};
+use tokio::task::JoinSet;
 
 use crate::Hash;
 
 const PREFIX: &str = "__nx/release-files/";
+
+/// Files that are stored or removed at once. Each takes several commits, and the committer groups those that wait together.
+const CONCURRENT_FILES: usize = 32;
 
 /// The stored files of one module. Each module has its own, so a clean-up never races with the release of another module.
 #[derive(Debug, Clone)]
@@ -29,6 +33,21 @@ pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, DraftError> + Send + 'static,
 ) -> Result<T, DraftError> {
     tokio::task::spawn_blocking(work).await.map_err(|error| DraftError::Unavailable(error.to_string()))?
+}
+
+/// Runs the jobs, [`CONCURRENT_FILES`] at a time. The first error cancels the others.
+async fn run_all<F>(jobs: Vec<F>) -> Result<(), DraftError>
+where
+    F: Future<Output = Result<(), DraftError>> + Send + 'static,
+{
+    let (mut waiting, mut running) = (jobs.into_iter(), JoinSet::new());
+    loop {
+        for job in waiting.by_ref().take(CONCURRENT_FILES - running.len()) {
+            running.spawn(job);
+        }
+        let Some(ended) = running.join_next().await else { return Ok(()) };
+        ended.map_err(|error| DraftError::Unavailable(error.to_string()))??;
+    }
 }
 
 pub(crate) fn key(text: String) -> Result<Key, DraftError> {
@@ -108,12 +127,19 @@ impl Files {
     /// Stores the files that are not stored intact yet, and returns their number.
     pub(crate) async fn store(&self, files: &BTreeMap<Hash, Bytes>) -> Result<usize, DraftError> {
         let missing = self.missing(files.keys().copied().collect()).await?;
-        for (hash, bytes) in files.iter().filter(|(hash, _)| missing.contains(hash)) {
-            let mut upload = Upload::begin(&self.replica, self.key(*hash)?, "")?;
-            upload.write(bytes).await?;
-            upload.commit().await?;
-        }
-        Ok(missing.len())
+        let new = files.iter().filter(|(hash, _)| missing.contains(hash));
+        let jobs = Vec::from_iter(new.map(|(hash, bytes)| self.clone().store_one(*hash, bytes.clone())));
+        run_all(jobs).await.map(|()| missing.len())
+    }
+
+    async fn store_one(self, hash: Hash, bytes: Bytes) -> Result<(), DraftError> {
+        let mut upload = Upload::begin(&self.replica, self.key(hash)?, "")?;
+        upload.write(&bytes).await?;
+        upload.commit().await.map(drop)
+    }
+
+    async fn remove_one(self, key: Key) -> Result<(), DraftError> {
+        remove_file(&self.replica, key).await
     }
 
     /// Removes all files but these.
@@ -130,9 +156,7 @@ impl Files {
             })?;
             Ok(unused)
         });
-        for key in unused.await? {
-            remove_file(&self.replica, key).await?;
-        }
-        Ok(())
+        let jobs = Vec::from_iter(unused.await?.into_iter().map(|key| self.clone().remove_one(key)));
+        run_all(jobs).await
     }
 }

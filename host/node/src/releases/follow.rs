@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use numax_introspect::{Problem, UploadMode};
 use numax_releases::{Catalog, Files, Hash, Release};
+use numax_replica::{Moment, Replica};
 use tokio::sync::watch;
 
 use super::known::{Known, reference};
@@ -61,28 +62,47 @@ pub(super) async fn follow(modules: Modules, name: String, mut catalogs: watch::
 struct Inputs {
     releases: Vec<Hash>,
     keys: Vec<numax_crdt::NodeId>,
-    files: Option<Hash>,
+    files: Option<Fingerprint>,
     has_current_data: bool,
-    moment: Option<numax_replica::Moment>,
 }
 
 impl Inputs {
     async fn read(modules: &Modules, name: &str, catalog: &Catalog, earlier: Option<&Self>) -> Self {
-        let replica = modules.node().opened_replica();
-        let moment = replica.map(|replica| replica.reader().moment());
-        let files = match (earlier.filter(|earlier| earlier.moment == moment), replica) {
-            (Some(earlier), _) => earlier.files,
-            (None, Some(replica)) => Files::of(replica, name).fingerprint().await.ok(),
-            (None, None) => None,
+        let files = match (earlier.and_then(|earlier| earlier.files), modules.node().opened_replica()) {
+            (Some(files), Some(replica)) if !files.is_due(replica) => Some(files),
+            (_, Some(replica)) => Fingerprint::read(replica, name).await,
+            (_, None) => None,
         };
         let releases = catalog.ranking(name).all().iter().map(|release| release.id()).collect();
         let keys = catalog.trust().keys.clone();
-        Self { releases, keys, files, has_current_data: modules.has_current_data(), moment }
+        Self { releases, keys, files, has_current_data: modules.has_current_data() }
     }
 
     fn is_like(&self, other: &Self) -> bool {
-        (&self.releases, &self.keys, self.files, self.has_current_data)
-            == (&other.releases, &other.keys, other.files, other.has_current_data)
+        (&self.releases, &self.keys, self.has_current_data)
+            == (&other.releases, &other.keys, other.has_current_data)
+            && self.files.map(|files| files.hash) == other.files.map(|files| files.hash)
+    }
+}
+
+/// The state of a module's stored files.
+#[derive(Clone, Copy)]
+struct Fingerprint {
+    hash: Hash,
+    moment: Moment,
+    next_read: Instant,
+}
+
+impl Fingerprint {
+    async fn read(replica: &Replica, name: &str) -> Option<Self> {
+        let (moment, began) = (replica.reader().moment(), Instant::now());
+        let hash = Files::of(replica, name).fingerprint().await.ok()?;
+        // It reads two rows for each file. With thousands of files, this keeps it near 1% of a core.
+        Some(Self { hash, moment, next_read: began + MAX_PAUSE.min(100 * began.elapsed()) })
+    }
+
+    fn is_due(&self, replica: &Replica) -> bool {
+        self.moment != replica.reader().moment() && self.next_read <= Instant::now()
     }
 }
 
