@@ -77,7 +77,7 @@ fn a_lost_node_is_restored_to_any_time_of_its_archive() {
     assert!(!at.join("new").exists());
     for (time, value) in [(&*before, "right"), ("latest", "wrong")] {
         restore(time).expect(0, &["was restored to this time"]);
-        assert_eq!(ok(at, "get k --data new").trim(), value);
+        assert_eq!(ok(at, "get k --data new").trim(), format!("registers k = {value}"));
     }
     let _node = start(at, "new", "run --data new --listen 127.0.0.1:0");
     let status = status_when(at, "new", |status| status["history"]["earliest_ms"].is_u64());
@@ -124,5 +124,5 @@ fn an_outage_is_reported_and_a_state_transfer_starts_a_new_snapshot() {
     status_when(at, "b", |status| status["history"]["gaps"][0]["to_ms"].is_u64());
     stop(second);
     ok(at, "snapshot restore --at latest --snapshots backups --data new");
-    assert_eq!(ok(at, "get k --data new").trim(), "missed");
+    assert_eq!(ok(at, "get k --data new").trim(), "registers k = missed");
 }

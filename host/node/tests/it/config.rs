@@ -38,6 +38,7 @@ op_log_budget = "64MiB"
 snapshot_dir = "snapshots"
 snapshot_interval = "1h"
 snapshot_keep = 3
+history = "30d"
 [discovery]
 mode = ["mdns", "file"]
 name = "_numax._udp.example"
