@@ -1,0 +1,40 @@
+//! The OpenTelemetry Collector's receiver takes the spans of three nodes.
+
+use super::collector::Collector;
+use crate::cluster::{Node, agree};
+use crate::setup::{self, Language};
+use anyhow::{Context, Result, ensure};
+use std::path::Path;
+use std::time::Duration;
+
+const RETRY: Duration = Duration::from_millis(500);
+
+pub fn three_nodes(numax: &Path) -> Result<()> {
+    let home = tempfile::tempdir()?;
+    let collector = Collector::start(home.path())?;
+    setup::toolchain()?;
+    let mut a = Node::new(numax, home.path(), "a", &setup::guest(numax, Language::Rust)?)?;
+    let (mut b, mut c) = (a.sibling("b")?, a.sibling("c")?);
+    a.flag("--copies", 3);
+    a.flag("--copies-wait", "15s");
+    a.join(&[]);
+    b.join(&[a.cluster]);
+    c.join(&[a.cluster]);
+    for node in [&mut a, &mut b, &mut c] {
+        collector.trace(node);
+        node.start()?;
+        node.ready()?;
+    }
+    // A node refuses this write until it has both peers.
+    let state = (0..60).find_map(|_| a.visit(1).inspect_err(|_| std::thread::sleep(RETRY)).ok());
+    agree(&[&a, &b, &c], &state.with_context(|| format!("no write succeeded:\n{}", a.tail()))?)?;
+
+    let request = collector.trace_across(&a, &b)?;
+    ensure!(collector.trace_across(&a, &c)? == request, "the nodes applied the write in different traces");
+    let has_status = request["attributes"]["http.response.status_code"] == 200;
+    ensure!(has_status && request["failed"] == false && request["parent"] == "", "{request}");
+    for name in ["queue", "copies"] {
+        collector.span(name, |span| span["parent"] == request["id"])?;
+    }
+    Ok(())
+}
