@@ -43,6 +43,15 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
             &cpu[0],
         ));
     }
+
+    let wasm = product.guest("hello-03")?;
+    let fresh_03 = numax_on("0.3", product, home.path(), &wasm, "fresh-03", 1)?;
+    let reused_03 = numax_on("0.3", product, home.path(), &wasm, "reused-03", 1000)?;
+    let [_, cpu] = measure([&fresh, &fresh_03, &reused, &reused_03], rounds, seconds)?;
+    for (at, name) in names.into_iter().enumerate() {
+        let name = format!("WASI 0.3 {name}: CPU");
+        figures.push(Figure::new("http", &name, "us/req", &cpu[2 * at + 1], "WASI 0.2", &cpu[2 * at]));
+    }
     Ok(figures)
 }
 
@@ -76,11 +85,23 @@ pub fn numax(
     name: &str,
     reuse: u32,
 ) -> Result<Server> {
+    numax_on("0.2", product, home, wasm, name, reuse)
+}
+
+/// The same for a component of this WASI version.
+fn numax_on(
+    wasi: &str,
+    product: &Product,
+    home: &std::path::Path,
+    wasm: &std::path::Path,
+    name: &str,
+    reuse: u32,
+) -> Result<Server> {
     let policy = home.join(format!("{name}.policy.toml"));
     std::fs::write(
         &policy,
         format!(
-            "version = 1\n[capabilities]\nnetwork.serve = true\n[http]\nreuse = {{ max = {reuse}, idle = \"10s\" }}\n"
+            "version = 1\nwasi = \"{wasi}\"\n[capabilities]\nnetwork.serve = true\n[http]\nreuse = {{ max = {reuse}, idle = \"10s\" }}\n"
         ),
     )?;
     let address = free_address()?;

@@ -26,11 +26,26 @@ impl Mesh {
 
     /// The same with more flags for each node.
     pub fn with_flags(product: &Product, guest: &str, count: usize, flags: &[&str]) -> Result<Self> {
+        Self::launch(product, guest, count, flags, &[])
+    }
+
+    /// Starts nodes of the guest `turns` with these environment variables.
+    pub fn with_variables(product: &Product, count: usize, variables: &[(&str, &str)]) -> Result<Self> {
+        Self::launch(product, "turns", count, &[], variables)
+    }
+
+    fn launch(
+        product: &Product,
+        guest: &str,
+        count: usize,
+        flags: &[&str],
+        variables: &[(&str, &str)],
+    ) -> Result<Self> {
         let (wasm, home) = (product.guest(guest)?, tempfile::tempdir()?);
         let (first, mut nodes) = (free_address()?.to_string(), Vec::new());
         for number in 0..count {
             let (mut command, address) = (product.node(home.path()), free_address()?);
-            command.arg(&wasm);
+            command.arg(&wasm).envs(variables.iter().copied());
             command.args(["--data", &format!("n{number}"), "--http", &address.to_string()]).args(flags);
             command.args(["--node-name", &format!("n{number}")]);
             match number {
