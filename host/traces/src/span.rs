@@ -229,3 +229,27 @@ impl Drop for Span {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::task::{Poll, Waker};
+
+    #[test]
+    fn nothing_is_allocated_or_changed_while_tracing_is_off() {
+        let parent = "00-0123456789abcdef0123456789abcdef-00000000000000c1-01";
+        let incoming = Request::builder().header("traceparent", parent).body(()).unwrap();
+        let mut outbound = Request::new(());
+        let allocations = allocation_counter::measure(|| {
+            let span = Span::server(&incoming, Some("app"));
+            let work = std::pin::pin!(async {
+                Span::queue("instance").set_text("numax.node", || "a".to_owned());
+                Span::client(&mut outbound).end_with_status(StatusCode::NOT_FOUND);
+                crate::current_trace()
+            });
+            let mut cx = std::task::Context::from_waker(Waker::noop());
+            assert_eq!(std::pin::pin!(span.wrap(work)).poll(&mut cx), Poll::Ready(None));
+        });
+        assert_eq!((allocations.count_total, outbound.headers().len()), (0, 0));
+    }
+}
