@@ -57,7 +57,7 @@ impl Datastore {
                 break;
             }
         }
-        let created_ms = created_ms(replica.dir()).filter(|_| is_whole(&recorded) || first_ms.is_none());
+        let created_ms = created_ms(replica.dir()).filter(|_| is_whole(&recorded));
         let log_start_ms = first_ms.into_iter().chain(created_ms).min().unwrap_or_else(|| replica.now_ms());
         Ok(Self { recorded, log_start_ms })
     }
@@ -85,8 +85,11 @@ impl Datastore {
         {
             return Ok(None);
         }
-        // The node's clock has not seen the batches of a state transfer.
-        let time_ms = view.clock().ms().max(if view.has_unlogged() { saved_ms } else { 0 });
+        // The clock in the rows has not seen the batches of a state transfer. In restored rows, with which the log
+        // starts, it stopped before the restore, and the node had other rows in between.
+        let starts_log =
+            self.recorded.segments.first().is_some_and(|first| first.vector_before() == view.vector());
+        let time_ms = view.clock().ms().max(if view.has_unlogged() || starts_log { saved_ms } else { 0 });
         *known = Some((saved_ms, time_ms));
         Ok(Some(Box::new(Checkpoint { generations, time_ms })))
     }

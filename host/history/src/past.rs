@@ -61,7 +61,10 @@ impl Past {
 
 /// Why a base does not lead to a time.
 enum Unfit {
+    /// A restore has taken some of its batches from the datastore.
     Foreign,
+    /// Its rows are newer than it was listed, as when the checkpoint was just replaced.
+    StartsAt(u64),
     HoldsWriteOf(u64),
     GapAfter(u64),
 }
@@ -109,6 +112,7 @@ impl Timeline {
                 match self.state_from(&*base, at_ms, scope, progress)? {
                     Ok(past) => return Ok(past),
                     Err(Unfit::Foreign) => {}
+                    Err(Unfit::StartsAt(ms)) => next_base_ms = next_base_ms.into_iter().chain([ms]).min(),
                     Err(Unfit::HoldsWriteOf(ms)) => written_ms = Some(ms),
                     // The older bases of this source lead to the same gap.
                     Err(Unfit::GapAfter(ms)) => {
@@ -141,7 +145,7 @@ impl Timeline {
         }
         let Some(opened) = self.open(base, progress)? else { return Ok(Err(Unfit::Foreign)) };
         if opened.time_ms > at_ms {
-            return Ok(Err(Unfit::HoldsWriteOf(opened.time_ms)));
+            return Ok(Err(Unfit::StartsAt(opened.time_ms)));
         }
         let mut rows = Rebuilder::new(Arc::new(Layered::new(opened.rows.clone(), &self.scratch)))?;
         let followed =

@@ -242,6 +242,20 @@ proptest! {
         prop_assert_eq!(Batch::decode(batch.encode()), Ok(batch));
     }
 
+    #[test]
+    fn skimming_finds_the_head_and_every_key(batches in prop::collection::vec(batches(), 2)) {
+        let mut skimmer = numax_crdt::batch::Skimmer::default();
+        for batch in batches {
+            let bytes = batch.encode();
+            let (header, ops) = skimmer.read(&bytes).unwrap();
+            prop_assert_eq!(header, &BatchHeader::peek(&bytes).unwrap());
+            prop_assert_eq!(ops.any_key(|_| false), Ok(false));
+            for op in &batch.ops {
+                prop_assert_eq!(skimmer.read(&bytes).unwrap().1.any_key(|key| key == op.key.as_bytes()), Ok(true));
+            }
+        }
+    }
+
     /// Whatever comes in is refused, or is a batch whose only encoding it is and which can be applied.
     #[test]
     fn any_bytes_are_refused_or_are_a_batch(

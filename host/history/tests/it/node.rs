@@ -12,7 +12,10 @@ use std::{
 
 use numax_crdt::{Key, Kind, NodeId};
 use numax_history::{HistoryError, Past, Scope, Timeline, quiet};
-use numax_replica::{Ask, Draft, Given, PageRequest, Read, Replica, ReplicaConfig, Told, at_rest::now_ms};
+use numax_replica::{
+    Ask, Draft, Given, PageRequest, Read, Replica, ReplicaConfig, Told,
+    at_rest::{StateView, now_ms},
+};
 use numax_store_tools::value::get;
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
@@ -121,7 +124,7 @@ impl Node {
 
     /// Takes another node's rows by a state transfer, and waits for the checkpoint that follows.
     pub fn take_state(&self, from: &Self) {
-        let (wanted, checkpoint) = (from.replica.view().unwrap().vector().clone(), self.checkpoint());
+        let wanted = from.replica.view().unwrap().vector().clone();
         let request = PageRequest {
             from: Default::default(),
             knows: self.replica.recorded().unwrap().vector,
@@ -141,11 +144,11 @@ impl Node {
             self.replica.transfer_state().is_none()
         });
         assert!(self.replica.recorded().unwrap().vector.covers_vector(&wanted));
-        until("there is a new checkpoint", || self.checkpoint() != checkpoint);
-    }
-
-    fn checkpoint(&self) -> Option<u64> {
-        self.replica.recorded().unwrap().generations.saved_ms()
+        let generations = self.replica.recorded().unwrap().generations;
+        until("the checkpoint has those rows", || {
+            let saved = generations.saved().unwrap();
+            saved.is_some_and(|rows| StateView::new(rows).unwrap().vector().covers_vector(&wanted))
+        });
     }
 
     /// Writes until the log has lost every record that it has now. `between` runs after each write.

@@ -79,6 +79,26 @@ fn a_state_transfer_is_a_gap_that_a_snapshot_cannot_bridge() {
 }
 
 #[test]
+fn a_snapshot_that_the_log_follows_reaches_back_beyond_the_checkpoint() {
+    let (a, b) = (Node::new(1), Node::new(2));
+    a.set("k", "one");
+    a.trim(|| ());
+    let repository = Repository::folder(a.dir.path().join("snapshots"));
+    repository.create(&a.replica, &CreateOptions::default(), &quiet).unwrap();
+    let time = moment();
+    a.set("k", "two");
+    b.set("other", "heard");
+    a.pull(&b);
+    // The transfer replaces the checkpoint.
+    b.set("other", "missed");
+    a.take_state(&b);
+    let error = a.state_at(time).err();
+    assert!(matches!(error, Some(HistoryError::BeforeHistory { .. })), "{error:?}");
+    let timeline = a.timeline().with(Box::new(NodeSnapshots { repository, node: a.replica.node() }));
+    assert_eq!(register(&timeline.state_at(time, &Scope::all(), &quiet).unwrap(), "k").unwrap(), "one");
+}
+
+#[test]
 fn a_large_state_goes_to_the_scratch_directory_and_reports_progress() {
     let node = Node::with_clock(1);
     for number in 0..24 {

@@ -6,7 +6,7 @@ use std::{
     io::{ErrorKind, Write},
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
-    time::UNIX_EPOCH,
+    time::{Duration, Instant, UNIX_EPOCH},
 };
 
 use numax_os::{files::Names, usage};
@@ -31,6 +31,9 @@ const MAGIC: &str = "numax rows 1";
 
 /// Spare bytes that a checkpoint or a rewrite leaves to new batches, at most.
 const FOR_WRITERS: u64 = 64 << 20;
+
+/// How long to wait for the checkpoint's last reader to close it, which syncs its files.
+const CLOSE_PATIENCE: Duration = Duration::from_secs(10);
 
 /// The rows of one datastore. Whoever opens them holds the datastore's lock.
 pub struct FsGenerations {
@@ -505,7 +508,13 @@ impl Generations for FsGenerations {
         {
             return Ok(Some(shared));
         }
-        let Open { engine, home } = open_at(&self.dir, number, engine, None)?;
+        let began = Instant::now();
+        let Open { engine, home } = loop {
+            match open_at(&self.dir, number, engine, None) {
+                Err(KvError::Locked { .. }) if began.elapsed() < CLOSE_PATIENCE => {}
+                opened => break opened?,
+            }
+        };
         // A reader of the checkpoint before this one keeps its entry until `name_saved` has taken it.
         if open.as_ref().is_none_or(|open| open.engine.strong_count() == 0) {
             *open = Some(OpenSaved { number, engine: Arc::downgrade(&engine), home: Arc::downgrade(&home) });
@@ -531,7 +540,9 @@ impl Generations for FsGenerations {
             kept = kept.min(2 * total_footprint(view)?);
         }
         let margin = FOR_WRITERS.min(self.spare_beyond(kept)? / 4);
-        let (number, _copy) = self.fill(self.engine, &|engine| self.copy_leaving(margin, view, engine))?;
+        let (number, copy) = self.fill(self.engine, &|engine| self.copy_leaving(margin, view, engine))?;
+        // Readers open it as soon as it has its name.
+        drop(copy);
         self.name_saved(Some((number, self.engine)))
     }
 

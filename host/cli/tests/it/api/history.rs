@@ -26,7 +26,7 @@ fn a_removed_key_is_found_in_the_past() {
     });
     node.call("POST import", lines.collect::<String>()).expect(200, "");
     site.numax("set k private --family local --data d").expect(0, &[]);
-    site.numax("set k \\x1b[31mprecious --data d").expect(0, &[]);
+    site.numax("set k \x1b[31mprecious --data d").expect(0, &[]);
     let time = history(&site, "k")[0]["time"].as_str().unwrap().to_owned();
     site.numax("remove k --family registers --data d").expect(0, &[]);
     site.numax("remove p/7 --data d").expect(0, &[]);
@@ -91,4 +91,22 @@ fn bad_times_are_refused_with_a_reason() {
     node.process.signal("TERM");
     node.process.end().expect(0, &[]);
     site.numax("get k --at now --data d").expect(1, &["--at needs a running node"]);
+}
+
+#[test]
+fn a_restored_node_does_not_show_its_snapshot_for_the_time_before_the_restore() {
+    let site = Site::new();
+    let mut node = site.serve("d", "");
+    for line in ["set k one", "snapshot create", "set k two"] {
+        site.numax(&format!("{line} --data d")).expect(0, &[]);
+    }
+    let time = history(&site, "k")[0]["time"].as_str().unwrap().to_owned();
+    node.process.signal("TERM");
+    node.process.end().expect(0, &[]);
+    site.numax("snapshot restore latest --data d").expect(0, &[]);
+    let _node = site.serve("d", "");
+    until("the restored rows have a checkpoint", || {
+        site.numax("get k --at now --data d").out.contains("one")
+    });
+    site.numax(&format!("get k --at {time} --data d")).expect(1, &["is before the history"]);
 }
