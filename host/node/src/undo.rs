@@ -77,17 +77,21 @@ fn period(node: &Node, from: &str, to: Option<&str>) -> Result<(Time, Time), Pro
     let timeline = node.past().timeline()?;
     let parse = |text| parse_time(text, timeline.latest_ms()).map_err(problem);
     let (from, to) = (parse(from)?, parse(to.unwrap_or("now"))?);
-    // The last of these is the moment whose state is restored.
-    [to.ms, from.ms, from.ms.saturating_sub(1)]
-        .into_iter()
-        .try_for_each(|ms| timeline.check(ms))
-        .map_err(problem)?;
-    if from.ms > to.ms {
+    if to.ms < from.ms && from.ms <= timeline.latest_ms() {
         let (from, to) = (time(from.ms), time(to.ms));
         return Err(Problem::usage(format!(
             "the period starts at {from}, after its end at {to}; swap the times"
         )));
     }
+    timeline.check(from.ms).and_then(|()| timeline.check(to.ms)).map_err(problem)?;
+    // The state that is restored is one millisecond older than the period.
+    timeline.check(from.ms.saturating_sub(1)).map_err(|error| match error {
+        HistoryError::BeforeHistory { .. } => Problem::conflict(format!(
+            "the history starts at {}, and undo needs the state before the period; choose a later start",
+            time(from.ms)
+        )),
+        other => problem(other),
+    })?;
     Ok((from, to))
 }
 

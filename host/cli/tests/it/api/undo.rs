@@ -117,14 +117,15 @@ fn bad_requests_are_refused_before_anything_is_written() {
     for (from, to, prefix, words) in [
         ("yesterday", "now", "shop:", "is not a time"),
         ("2999-01-01T00:00:00Z", "now", "shop:", "in the future"),
-        ("1h ago", "2999-01-01T00:00:00Z", "shop:", "in the future"),
+        ("now", "2999-01-01T00:00:00Z", "shop:", "in the future"),
         ("now", "1s ago", "shop:", "after its end"),
-        ("1h ago", "now", "__nx/", "belong to the system"),
+        ("now", "now", "__nx/", "belong to the system"),
     ] {
         let body = json!({ "from": from, "to": to, "prefix": prefix, "write": true });
         node.call("POST undo", body.to_string()).problem(400, words);
     }
     let body = json!({ "from": "1h ago", "prefix": "shop:", "write": true }).to_string();
+    node.call("POST undo", &body).problem(409, "before the history");
     node.call("POST undo?dry_run=true", &body).problem(400, "dry_run");
     let as_reader = head("POST undo", body.len()).replace(TOKEN, "read-token-for-tests");
     send(&node.url, &as_reader, body.as_bytes()).problem(403, "read-only");
