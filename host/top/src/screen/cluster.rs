@@ -54,6 +54,11 @@ fn member(cluster: &ClusterFacts, node: &ClusterNode) -> Detail {
         ),
         field("progress", node.progress()),
     ];
+    for module in node.module_names() {
+        let mut row = node.version_of(module);
+        row.version = format!("{module} {}", row.version).trim_end().to_owned();
+        lines.extend(modules::version("module", &row, ""));
+    }
     if let Some(vector) = node.vector.as_ref().filter(|vector| !vector.is_empty()) {
         let entry = |(writer, _)| {
             Some(format!("{} of {}", count(*vector.get::<str>(writer)?), cluster.name_of(writer)))
@@ -75,11 +80,6 @@ fn member(cluster: &ClusterFacts, node: &ClusterNode) -> Detail {
         };
         let rtt = rtt.map(|rtt| format!(" {} ", latency(rtt))).unwrap_or_default();
         lines.push(field(label, format!("{branch}{rtt:─^13} {peer}")));
-    }
-    for module in node.module_names() {
-        let mut row = node.version_of(module);
-        row.version = format!("{module} {}", row.version).trim_end().to_owned();
-        lines.extend(modules::version("module", &row, ""));
     }
     if cluster.nodes.len() == 1 {
         lines.extend([

@@ -129,10 +129,11 @@ fn a_changed_file_reloads_the_module_and_a_bad_one_does_not() {
         replace(&site, "vars", "KEY='hunter3");
         assert!(!report(&node, "shop", "line 1 is not NAME=VALUE").contains("hunter"));
         assert_eq!(environment(&http, "shop"), "KEY=hunter2");
+        let reloads = node.get("modules/shop")["reloads"].clone();
         replace(&site, "vars", "OTHER=1\nKEY=hunter2");
         report(&node, "shop", r#""trouble":null"#);
+        assert_eq!(node.get("modules/shop")["reloads"], reloads, "the same value needs no reload");
     });
-    assert_eq!(node.get("modules/shop")["reloads"], 2);
     for route in ["logs", "node", "modules", "config", "metrics"] {
         let body = node.call(&format!("GET {route}"), "").expect(200, "").body;
         assert!(!body.contains("hunter"), "{route}: {body}");
