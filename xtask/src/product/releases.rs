@@ -39,14 +39,18 @@ const PATIENCE: Duration = Duration::from_secs(300);
 /// Under load: deploys while one of three nodes is down, starts that node, adds an empty one, rolls back, and changes a secret.
 pub fn cluster_follows(bench: &Bench) -> Result<()> {
     let site = Site::new(bench)?;
-    let mut alone = site.node("alone", "cache-of-one", None)?;
+    let mut alone = site.node("alone", None)?;
+    // Local nodes share a code cache, so each deployment would compile once. A dry run does that for both.
+    let began = Instant::now();
+    site.numax(&alone, &["deploy", text(&site.app)?, "--dry-run"])?;
+    let compiling = began.elapsed();
     let one = site.timed_deploy(&alone, "1")?;
     alone.kill()?;
-    let a = site.node("a", "cache", None)?;
-    let (b, mut c) = (site.node("b", "cache", Some(&a))?, site.node("c", "cache", Some(&a))?);
+    let a = site.node("a", None)?;
+    let (b, mut c) = (site.node("b", Some(&a))?, site.node("c", Some(&a))?);
     let three = site.timed_deploy(&a, "1")?;
     eprintln!(
-        "the app reached one node in {one:.1?}, and three nodes with a common code cache in {three:.1?}"
+        "after {compiling:.1?} of compiling, the app reached one node in {one:.1?} and three in {three:.1?}"
     );
     c.kill()?;
 
@@ -61,7 +65,7 @@ pub fn cluster_follows(bench: &Bench) -> Result<()> {
             let summary = site.deploy(&a, "2", "2")?;
             ensure!(summary.contains("on 2 of 3 nodes") && summary.contains("unreachable: c"), "{summary}");
             c.start()?;
-            let d = site.node("d", "cache", Some(&b))?;
+            let d = site.node("d", Some(&b))?;
             serve(&[&a, &b, &c, &d], "/version", "2")?;
             clients.extend([load(&c), load(&d)]);
 
@@ -129,11 +133,10 @@ impl<'a> Site<'a> {
     }
 
     /// Starts a node without a module, and waits until it is ready and has a link with its peer.
-    fn node(&self, name: &str, cache: &str, peer: Option<&Node>) -> Result<Node> {
+    fn node(&self, name: &str, peer: Option<&Node>) -> Result<Node> {
         let mut node = Node::without_module(&self.bench.numax, &self.bench.home, name)?;
         node.flag("--trusted-keys", &self.key_id);
         node.flag("--secrets-dir", "secrets");
-        node.variable("XDG_CACHE_HOME", &self.bench.home.join(cache));
         node.join(&Vec::from_iter(peer.map(|peer| peer.cluster)));
         node.start()?;
         until(&node, "is ready", || {

@@ -86,7 +86,13 @@ impl Publisher {
         action: Action,
         Attachments { files, checks, dry_run }: Attachments<'_>,
     ) -> Result<Published, Failure> {
-        let (label, doing) = (&self.label, if action == Action::Removal { "removing" } else { "compiling" });
+        let label = &self.label;
+        let doing = match action {
+            Action::Removal => "removing",
+            _ if dry_run => "compiling",
+            _ if checks.is_empty() => "compiling and starting",
+            _ => "compiling, starting and checking",
+        };
         let record = self.sign(known, action)?;
         let files = self.missing(files).await?;
         let (sent_files, sent_bytes) = (files.len(), files.iter().map(|file| file.len() as u64).sum());

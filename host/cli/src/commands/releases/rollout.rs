@@ -202,3 +202,48 @@ fn progress(node: &ClusterNode, record: &Record, elapsed: Duration) -> Progress 
         ))),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use numax_releases::{Action, Content, Hash, Statement};
+
+    use super::*;
+
+    #[test]
+    fn a_node_that_does_not_follow_ends_the_wait_with_a_reason() {
+        let (hash, files, variables) = (Hash([0; 32]), BTreeMap::new(), BTreeSet::new());
+        let action = Action::Release(Content {
+            component: hash,
+            policy: hash,
+            policy_signature: None,
+            files,
+            variables,
+        });
+        let (module, supersedes) = ("app".to_owned(), BTreeSet::new());
+        let statement = Statement { cluster: hash, module, number: 2, created_ms: 0, supersedes, action };
+        let record = statement.sign(Vec::new(), |_| Ok::<_, ()>(Vec::new())).unwrap();
+        let compiling = json!({ "app": { "pending": { "release": 2, "state": "compiling" } } });
+        for (version, versions, at_first, at_last) in [
+            (None, json!(null), "waiting", "unreachable"),
+            (Some("0.2.0"), json!(null), "too old", "too old"),
+            (Some("0.2.0"), json!({}), "waiting", "trusted_keys"),
+            (Some("0.2.0"), json!({ "app": { "release": 2, "version": "other" } }), "waiting", "concurrent"),
+            (Some("0.2.0"), json!({ "app": { "release": 3 } }), "later release", "later release"),
+            (Some("0.2.0"), compiling, "compiling", "failed: it is still compiling"),
+            (
+                Some("0.2.0"),
+                json!({ "app": { "release": 2, "version": record.id() } }),
+                "switched",
+                "switched",
+            ),
+        ] {
+            let (version, versions) = (version.map(str::to_owned), serde_json::from_value(versions).unwrap());
+            let node = ClusterNode { state: "alive".to_owned(), version, versions, ..ClusterNode::default() };
+            let [first, last] =
+                [Duration::ZERO, ROLLOUT_LIMIT].map(|time| progress(&node, &record, time).text());
+            assert!(first.contains(at_first) && last.contains(at_last), "{first}; {last}");
+        }
+    }
+}

@@ -48,7 +48,6 @@ fn a_version_takes_traffic_only_after_its_checks() {
         (policy("/*"), "/caught", "500 Internal Server Error: \"internal error\""),
         (policy("/*"), "/forget", "GET /forget failed"),
         (policy("/shop/*"), "/version", "outside the `routes`"),
-        (TYPO.to_owned(), "/visit", "the policy denied a call"),
         // The guest hides this denial, and responds with 200.
         (TYPO.to_owned(), "/unstore?a", "the policy denied a call"),
     ] {

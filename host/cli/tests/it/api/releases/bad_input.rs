@@ -66,7 +66,7 @@ fn the_first_node_publishes_nothing_that_it_cannot_verify_or_run() {
     site.write_app(&guest("examples/web"), "2");
     refused("--check /version --check /absent", "GET /absent failed: the response was 404");
     site.write("app.policy.toml", TYPO);
-    refused("--check /visit", "the policy denied a call");
+    refused("--check /unstore?a", "the policy denied a call");
 }
 
 #[test]
