@@ -83,6 +83,9 @@ require_signature = true
 trusted_keys = []
 audit_log = "audit.jsonl"
 audit_log_size = "1MiB"
+[secrets]
+dir = "secrets"
+env_file = "modules.env"
 [observability]
 listen     = "127.0.0.1:9100"
 log_level  = "debug"
