@@ -38,7 +38,7 @@ pub(crate) struct DeployArgs {
     /// Give a path such as /health, or a request such as 'POST /orders {"test":true}'. Its writes are committed.
     #[arg(long, value_name = "PATH")]
     pub check: Vec<Check>,
-    /// Roll back if 5xx responses or denials rise within this time; 0 turns that off [default: 5, if the module has served requests]
+    /// Roll back if 5xx responses or denials rise within this time; 0 turns that off [default: 5 with --cluster or --check, if the module has served requests]
     #[arg(long, value_name = "SECONDS", value_parser = value_parser!(u64).range(..=3600))]
     pub watch: Option<u64>,
     /// Check and compile on the given nodes and show what would change, but switch nothing

@@ -100,8 +100,10 @@ async fn require_checks(client: &Client) -> Result<(), ClientError> {
 }
 
 async fn switch_all(args: &DeployArgs, nodes: &[Staged]) -> Result<(), Failure> {
+    // A plain deployment must not roll back a stricter policy, which scripts use to revoke a grant.
+    let seconds = args.watch.or(args.check.is_empty().then_some(0));
     let mut watch =
-        Watch::new(args.watch, join_all(nodes.iter().map(Staged::traffic)).await.into_iter().flatten());
+        Watch::new(seconds, join_all(nodes.iter().map(Staged::traffic)).await.into_iter().flatten());
     let signals = Signals::take(LogFormat::Text)?;
     let mut touched = Vec::new();
     for (number, node) in (1..).zip(nodes) {

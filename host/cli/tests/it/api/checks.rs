@@ -67,8 +67,12 @@ fn rising_denials_or_errors_roll_every_node_back() {
     site.write_app(&web, "1");
     site.numax(DEPLOY).expect(0, &[]);
     site.write("app.policy.toml", TYPO);
-    under_load(&nodes[1], "/visit", || site.numax(DEPLOY)).expect(1, &["denials rose", "every node is back"]);
+    under_load(&nodes[1], "/visit", || site.numax(&format!("{DEPLOY} --check /version")))
+        .expect(1, &["denials rose", "every node is back"]);
     nodes[1].page("/visit").expect(200, "");
+    // Without --check or --watch, a deployment can revoke a grant that is in use.
+    under_load(&nodes[1], "/visit", || site.numax(DEPLOY)).expect(0, &[]);
+    nodes[1].page("/visit").expect(500, "the module failed");
 
     // A static file hides the guest's failing path until the next version drops the file.
     site.write_app(&web, "1");
