@@ -7,6 +7,7 @@ mod cluster;
 mod copies;
 mod expiry;
 mod guest;
+mod history;
 mod http;
 mod live;
 mod management;
@@ -19,6 +20,7 @@ mod report;
 mod runtime;
 mod sql;
 mod start;
+mod traces;
 mod views;
 
 use anyhow::{Context, Result};
@@ -56,6 +58,9 @@ struct Cli {
     /// Articles of the sql group. It also measures with a tenth of them.
     #[arg(long, default_value_t = 200_000, value_parser = clap::value_parser!(u64).range(10..))]
     articles: u64,
+    /// MiB of log in the history group. It also measures with a tenth of them.
+    #[arg(long, default_value_t = 1024, value_parser = clap::value_parser!(u64).range(10..=100_000))]
+    log_mib: u64,
     /// Rebuild the SQL tables in this folder and print the figures: the child process of the sql group.
     #[arg(long, hide = true)]
     sql_rebuild: Option<PathBuf>,
@@ -72,6 +77,7 @@ enum Group {
     Copies,
     Expiry,
     Guest,
+    History,
     Http,
     Join,
     Live,
@@ -82,6 +88,7 @@ enum Group {
     Runtime,
     Sql,
     Start,
+    Traces,
     Views,
 }
 
@@ -131,6 +138,9 @@ fn main() -> Result<()> {
     if wanted(Group::Copies) {
         figures.extend(copies::run(&product, cli.rounds, cli.seconds).context("group copies")?);
     }
+    if wanted(Group::Traces) {
+        figures.extend(traces::run(&product, cli.rounds, cli.seconds).context("group traces")?);
+    }
     if wanted(Group::Views) {
         figures.extend(views::run(&product, cli.rounds, cli.seconds).context("group views")?);
     }
@@ -139,6 +149,10 @@ fn main() -> Result<()> {
     }
     if wanted(Group::Claims) {
         figures.extend(claims::run(&product, cli.rounds, cli.seconds).context("group claims")?);
+    }
+    if wanted(Group::History) {
+        figures
+            .extend(history::run(&product, cli.rounds, cli.seconds, cli.log_mib).context("group history")?);
     }
     if wanted(Group::Sql) {
         figures.extend(sql::run(cli.rounds, cli.seconds, cli.articles).context("group sql")?);

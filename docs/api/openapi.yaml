@@ -196,6 +196,50 @@ paths:
                 $ref: '#/components/schemas/Health'
         5XX:
           $ref: '#/components/responses/Problem'
+  /api/v1/history:
+    get:
+      tags:
+      - keys
+      summary: List the changes of a key
+      description: The node searches its log and its archive, which can take long.
+      operationId: get_history
+      parameters:
+      - name: key
+        in: query
+        description: The key. Write a backslash as `\\`, and any byte as `\xNN`.
+        required: false
+        schema:
+          type: string
+      - name: family
+        in: query
+        description: Only this family.
+        required: false
+        schema:
+          type: string
+      - name: from
+        in: query
+        description: 'Only changes at or after this time: RFC 3339, or a form such as `10m ago`. It shortens the search in a long archive.'
+        required: false
+        schema:
+          type: string
+      - name: limit
+        in: query
+        description: The number of changes, from 1 to 1000. The default is 20. The list also ends after about 16 MiB of values.
+        required: false
+        schema:
+          type: integer
+          minimum: 0
+      responses:
+        '200':
+          description: The latest changes, newest first
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/KeyHistory'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
   /api/v1/import:
     post:
       tags:
@@ -295,6 +339,12 @@ paths:
         required: false
         schema:
           type: boolean
+      - name: at
+        in: query
+        description: 'Lists the keys as they were at this time: RFC 3339, or a form such as `10m ago`. Later pages keep the time of the first.'
+        required: false
+        schema:
+          type: string
       responses:
         '200':
           description: One page
@@ -349,6 +399,14 @@ paths:
         required: false
         schema:
           type: boolean
+      - name: at
+        in: query
+        description: |-
+          Reads the key as it was at this time: RFC 3339, or a form such as `10m ago`. Each value then has the fields `at` and
+          `notes`, as a page of keys has.
+        required: false
+        schema:
+          type: string
       responses:
         '200':
           description: The value in each family that has the key
@@ -1121,6 +1179,102 @@ paths:
                 $ref: '#/components/schemas/Health'
         5XX:
           $ref: '#/components/responses/Problem'
+  /api/v1/releases:
+    get:
+      tags:
+      - modules
+      summary: List the releases
+      operationId: list_releases
+      parameters:
+      - name: module
+        in: query
+        description: Lists only the releases of this module.
+        required: false
+        schema:
+          type: string
+      responses:
+        '200':
+          description: The verified releases that the node keeps
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ReleaseList'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/releases/{name}:
+    post:
+      tags:
+      - modules
+      summary: Publish a release, a rollback or a removal
+      description: |-
+        The node verifies the record, starts the version and runs the checks. Only then does it store the record, which
+        replicates to the other nodes. An untrusted key gets 403, an outdated record 409, and a failed check 422.
+      operationId: publish_release
+      parameters:
+      - name: name
+        in: path
+        required: true
+        schema:
+          type: string
+      - name: dry_run
+        in: query
+        description: Verifies and compiles the release, then discards it. Neither `init` nor the checks run.
+        required: false
+        schema:
+          type: boolean
+      requestBody:
+        content:
+          multipart/form-data:
+            schema:
+              $ref: '#/components/schemas/ReleaseForm'
+        required: true
+      responses:
+        '200':
+          description: The node has switched, or has checked the release
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Uploaded'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/releases/{name}/missing:
+    post:
+      tags:
+      - modules
+      summary: Find the files of a release that the node lacks
+      description: The body lists the SHA-256 of each file, in hexadecimal.
+      operationId: find_missing_files
+      parameters:
+      - name: name
+        in: path
+        required: true
+        schema:
+          type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: array
+              items:
+                type: string
+        required: true
+      responses:
+        '200':
+          description: The hashes of the files to send
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  type: string
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
   /api/v1/snapshot:
     post:
       tags:
@@ -1217,6 +1371,33 @@ paths:
           $ref: '#/components/responses/Problem'
         5XX:
           $ref: '#/components/responses/Problem'
+  /api/v1/undo:
+    post:
+      tags:
+      - keys
+      summary: Take back what changed in a period
+      description: |-
+        Gives each entry under the prefix the value that it had before the period, unless it was changed again afterwards. Without
+        `write`, the response is a preview. Each line of the response is one event, and the last is `finished` or `failed`. The undo ends
+        if the client disconnects, and can be run again with the times from its `started` event.
+      operationId: undo_changes
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/UndoRequest'
+        required: true
+      responses:
+        '200':
+          description: The events, as JSON lines
+          content:
+            application/x-ndjson:
+              schema:
+                $ref: '#/components/schemas/UndoEvent'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
   /api/v1/values:
     get:
       tags:
@@ -1292,6 +1473,13 @@ components:
       required:
       - version
       properties:
+        checks:
+          type: array
+          items:
+            type: string
+          description: |-
+            Requests that the version must pass after its `init` and before it takes traffic. Each is `PATH`, `METHOD PATH`
+            or `METHOD PATH JSON`. Their writes are committed.
         provisional:
           type: boolean
           description: |-
@@ -1476,6 +1664,15 @@ components:
           - string
           - 'null'
           description: The numax version, if reported.
+        versions:
+          type:
+          - object
+          - 'null'
+          description: The version and state of each module by module name, if reported.
+          additionalProperties:
+            $ref: '#/components/schemas/ModuleVersion'
+          propertyNames:
+            type: string
     Command:
       type: object
       description: A command whose files are on the node's machine.
@@ -1651,6 +1848,62 @@ components:
       properties:
         state:
           $ref: '#/components/schemas/NodeState'
+    HistoryFacts:
+      type: object
+      description: How far back a node can read its data. Times are Unix milliseconds.
+      required:
+      - gaps
+      - failures
+      properties:
+        archived_ms:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The time up to which the log is archived. Null if nothing is.
+          minimum: 0
+        earliest_ms:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The earliest time that can be read. Null if there is none, or it is not known yet.
+          minimum: 0
+        failures:
+          type: integer
+          format: int64
+          description: How many copies, snapshots and prunings of the archive have failed since the node started.
+          minimum: 0
+        gaps:
+          type: array
+          items:
+            $ref: '#/components/schemas/HistoryGap'
+          description: The times that the archive lacks, oldest first.
+        period_ms:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The `history` setting in milliseconds. Null if the node has no log archive.
+          minimum: 0
+    HistoryGap:
+      type: object
+      description: A time that the log archive lacks, because of a state transfer, a restore or a long outage of its location.
+      required:
+      - from_ms
+      properties:
+        from_ms:
+          type: integer
+          format: int64
+          description: The last time before it that is archived, in Unix milliseconds.
+          minimum: 0
+        to_ms:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The first time after it that is archived. Null while the gap is growing.
+          minimum: 0
     ImportWarning:
       type: object
       description: A warning about some lines.
@@ -1695,6 +1948,45 @@ components:
           items:
             $ref: '#/components/schemas/ImportWarning'
           description: Lines that may not be stored as their author meant.
+    KeyChange:
+      type: object
+      description: What one batch did to a value.
+      required:
+      - time
+      - time_ms
+      - node
+      - batch
+      - family
+      - preview
+      - entries
+      properties:
+        batch:
+          type: string
+          description: The batch's id, which starts with the writer's id.
+        entries:
+          type: array
+          items:
+            type: string
+          description: The first ten fields of a map, or elements of a set, that were written or removed.
+        family:
+          type: string
+          description: The family of the value.
+        node:
+          type: string
+          description: The writer's name, or else the start of its id.
+        preview:
+          type: string
+          description: The start of that value as text.
+        time:
+          type: string
+          description: The time by the writer's clock, in RFC 3339.
+        time_ms:
+          type: integer
+          format: int64
+          description: The same in Unix milliseconds.
+          minimum: 0
+        value:
+          description: The whole value after the change. Null if it was removed.
     KeyFacts:
       type: object
       description: A key that has a value.
@@ -1715,12 +2007,46 @@ components:
           description: 'In a page of keys, for a document whose value is a string: the document as a Yjs update, in base64.'
         value:
           description: The value, if it was requested.
+    KeyHistory:
+      type: object
+      description: The latest changes of a key.
+      required:
+      - key
+      - changes
+      - from
+      - more
+      - notes
+      properties:
+        changes:
+          type: array
+          items:
+            $ref: '#/components/schemas/KeyChange'
+          description: The changes, newest first.
+        from:
+          type: string
+          description: The start of the period that was searched, in RFC 3339.
+        key:
+          type: string
+          description: The key.
+        more:
+          type: boolean
+          description: Whether that period has earlier changes.
+        notes:
+          type: array
+          items:
+            type: string
+          description: Warnings about gaps, clocks and time zones.
     KeyPage:
       type: object
       description: A page of keys, ordered by family and then by key.
       required:
       - keys
       properties:
+        at:
+          type:
+          - string
+          - 'null'
+          description: 'With `at`: the time that was read, in RFC 3339.'
         keys:
           type: array
           items:
@@ -1731,6 +2057,11 @@ components:
           - string
           - 'null'
           description: The cursor of the next page. Null on the last page.
+        notes:
+          type: array
+          items:
+            type: string
+          description: 'With `at`: warnings about gaps, clocks and time zones.'
     KnownNode:
       type: object
       description: This node, a member of its cluster, or a former member.
@@ -2075,6 +2406,85 @@ components:
         signature:
           type: string
           description: The file that `numax policy sign` wrote.
+    ModuleReleases:
+      type: object
+      description: The verified releases of one module.
+      required:
+      - module
+      - next_number
+      - supersedes
+      - releases
+      properties:
+        module:
+          type: string
+          description: The module name.
+        next_number:
+          type: integer
+          format: int64
+          description: The number that the next release must have.
+          minimum: 0
+        progress:
+          oneOf:
+          - $ref: '#/components/schemas/ReleaseProgress'
+            description: How far this node has followed them. Null until it has looked at them.
+          - type: 'null'
+        releases:
+          type: array
+          items:
+            $ref: '#/components/schemas/ReleaseFacts'
+          description: The releases, with the current one first.
+        supersedes:
+          type: array
+          items:
+            type: string
+          description: The ids that the next release names as `supersedes`.
+    ModuleVersion:
+      type: object
+      description: One module on one node.
+      properties:
+        pending:
+          oneOf:
+          - $ref: '#/components/schemas/PendingRelease'
+            description: A release that the node knows of and does not run.
+          - type: 'null'
+          default: null
+        release:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The number of the release, if this version came from one.
+          default: null
+          minimum: 0
+        sha256:
+          type:
+          - string
+          - 'null'
+          description: The SHA-256 of the component, in hexadecimal. Null until the component is loaded.
+          default: null
+        state:
+          type: string
+          description: '`loading`, `starting`, `running`, `restarting`, `failing` or `stopped`. `absent` if the node only knows of a release.'
+          default: ''
+        traffic:
+          $ref: '#/components/schemas/Traffic'
+          description: The traffic since this version took over.
+          default:
+            denials: 0
+            errors: 0
+            responses: 0
+        trouble:
+          type:
+          - string
+          - 'null'
+          description: Why the module is failing, or why its last reload left the old version running.
+          default: null
+        version:
+          type:
+          - string
+          - 'null'
+          description: The id of the upload or release. Null for a module from `numax.toml` or the command line.
+          default: null
     NewValue:
       type: object
       description: The new value of a key.
@@ -2105,6 +2515,7 @@ components:
       - durability
       - copies_wanted
       - voters
+      - history
       - log_budget
       properties:
         certificate_end_ms:
@@ -2147,6 +2558,9 @@ components:
           - string
           - 'null'
           description: The storage engine. Null until the datastore is open.
+        history:
+          $ref: '#/components/schemas/HistoryFacts'
+          description: How far back the node can read its data.
         id:
           type:
           - string
@@ -2359,6 +2773,26 @@ components:
           type: string
           description: '`HOST:PORT` or `NODEID@HOST:PORT`.'
       additionalProperties: false
+    PendingRelease:
+      type: object
+      description: A release that a node has not switched to.
+      properties:
+        release:
+          type: integer
+          format: int64
+          description: The number of the release.
+          default: 0
+          minimum: 0
+        state:
+          type: string
+          description: One word for the node's progress, such as `fetching` or `compiling`. `failed` if the node cannot run the release.
+          default: ''
+        trouble:
+          type:
+          - string
+          - 'null'
+          description: What the node lacks, or why it cannot run the release.
+          default: null
     Percentiles:
       type: object
       description: Latencies in microseconds, interpolated within buckets that double from 66 µs to 8.6 s.
@@ -2456,6 +2890,156 @@ components:
         tables_done:
           type: integer
           description: The number of declared tables that are complete.
+          minimum: 0
+    ReleaseFacts:
+      type: object
+      description: One verified release.
+      required:
+      - number
+      - id
+      - kind
+      - created_ms
+      - signer
+      - variables
+      - lost
+      - record
+      properties:
+        created_ms:
+          type: integer
+          format: int64
+          description: When it was signed, in Unix milliseconds.
+          minimum: 0
+        id:
+          type: string
+          description: The SHA-256 of the signed statement, in hexadecimal.
+        kind:
+          type: string
+          description: '`release`, `rollback` or `removal`.'
+        lost:
+          type: boolean
+          description: Whether it lost against a release that was signed without knowledge of it.
+        number:
+          type: integer
+          format: int64
+          description: Its number. Concurrent releases can have the same number.
+          minimum: 0
+        record:
+          type: string
+          description: The signed record.
+        restores:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: For a rollback, the number of the release whose files it restores.
+          minimum: 0
+        sha256:
+          type:
+          - string
+          - 'null'
+          description: The SHA-256 of the component. Null for a removal.
+        signer:
+          type: string
+          description: The id of the key that signed it.
+        variables:
+          type: array
+          items:
+            type: string
+          description: The names of its variables.
+    ReleaseForm:
+      type: object
+      description: A signed record with the files that the node lacks. At most 128 MiB in total.
+      required:
+      - record
+      properties:
+        checks:
+          type: array
+          items:
+            type: string
+          description: Requests that the version must pass before it takes traffic, one per part.
+        files:
+          type: array
+          items:
+            type: string
+            format: binary
+          description: The contents of files, one per part and in any order.
+        record:
+          type: string
+          description: The signed record.
+    ReleaseList:
+      type: object
+      description: The releases that a node knows, and what a client needs to sign the next one.
+      required:
+      - cluster
+      - trusted_keys
+      - modules
+      - ignored
+      properties:
+        cluster:
+          type: string
+          description: The cluster id that a signature must cover, in hexadecimal.
+        ignored:
+          type: array
+          items:
+            type: string
+          description: Why each stored record that is not verified has no effect.
+        modules:
+          type: array
+          items:
+            $ref: '#/components/schemas/ModuleReleases'
+          description: The modules that have a verified release, ordered by name.
+        trusted_keys:
+          type: array
+          items:
+            type: string
+          description: The ids of the keys whose releases the node follows.
+    ReleaseProgress:
+      type: object
+      description: How far one node has followed the releases of one module.
+      required:
+      - wanted
+      - is_removal
+      - is_done
+      - lost
+      properties:
+        failure:
+          type:
+          - string
+          - 'null'
+          description: Why the last attempt failed. Null if the node is done, or is in its first attempt.
+        is_done:
+          type: boolean
+          description: Whether the node has switched to the current release, or has removed the module.
+        is_removal:
+          type: boolean
+          description: Whether that release removes the module.
+        lost:
+          type: array
+          items:
+            $ref: '#/components/schemas/ReleaseRef'
+          description: The releases that lost against the current one.
+        running:
+          oneOf:
+          - $ref: '#/components/schemas/ReleaseRef'
+            description: The release of the node's active version. Null if it has none, or one from another source.
+          - type: 'null'
+        wanted:
+          $ref: '#/components/schemas/ReleaseRef'
+          description: The current release.
+    ReleaseRef:
+      type: object
+      description: Identifies a release.
+      required:
+      - number
+      - id
+      properties:
+        id:
+          type: string
+          description: Its id, in hexadecimal.
+        number:
+          type: integer
+          format: int64
+          description: Its number.
           minimum: 0
     Released:
       type: object
@@ -2819,6 +3403,28 @@ components:
         version:
           type: string
           description: The numax version.
+    Traffic:
+      type: object
+      description: What one version of a module has done on a node since it took traffic.
+      properties:
+        denials:
+          type: integer
+          format: int64
+          description: The number of calls that the policy denied.
+          default: 0
+          minimum: 0
+        errors:
+          type: integer
+          format: int64
+          description: The number of those with a 5xx status.
+          default: 0
+          minimum: 0
+        responses:
+          type: integer
+          format: int64
+          description: The number of HTTP responses.
+          default: 0
+          minimum: 0
     Trouble:
       type: object
       description: A problem that needs an operator's attention.
@@ -2832,6 +3438,221 @@ components:
         what:
           type: string
           description: What is wrong.
+    UndoEntry:
+      type: object
+      description: A register, a map field, an element of a set or list, a counter, a document, a claim or a file.
+      required:
+      - family
+      - key
+      - outcome
+      properties:
+        current:
+          type:
+          - string
+          - 'null'
+          description: The value before the undo, shortened. Null if the entry is absent.
+        earlier:
+          type:
+          - string
+          - 'null'
+          description: The value without the period's changes, shortened. Null if the entry is absent.
+        entry:
+          type:
+          - string
+          - 'null'
+          description: The field, the element or the list id, shortened. Null if the entry is the whole value.
+        family:
+          type: string
+          description: The key's family.
+        key:
+          type: string
+          description: The key.
+        outcome:
+          $ref: '#/components/schemas/UndoOutcome'
+          description: What the undo does with it.
+        reason:
+          type:
+          - string
+          - 'null'
+          description: Why the outcome is `not_restored`.
+    UndoEvent:
+      oneOf:
+      - type: object
+        description: The first event. Use these times to repeat the request.
+        required:
+        - from
+        - to
+        - event
+        properties:
+          event:
+            type: string
+            enum:
+            - started
+          from:
+            type: string
+            description: The first moment of the period, in RFC 3339.
+          to:
+            type: string
+            description: The last moment of the period.
+      - type: object
+        description: What the node is doing. It is sent at most once a second.
+        required:
+        - activity
+        - event
+        properties:
+          activity:
+            type: string
+            description: A phrase for people.
+          event:
+            type: string
+            enum:
+            - progress
+      - type: object
+        description: A warning about the times or the history.
+        required:
+        - text
+        - event
+        properties:
+          event:
+            type: string
+            enum:
+            - note
+          text:
+            type: string
+            description: The warning.
+      - type: object
+        description: A node whose latest writes the undo has not seen.
+        required:
+        - node
+        - reason
+        - event
+        properties:
+          event:
+            type: string
+            enum:
+            - unreachable
+          node:
+            type: string
+            description: Its name.
+          reason:
+            type: string
+            description: Why the node could not catch up with it.
+      - allOf:
+        - $ref: '#/components/schemas/UndoEntry'
+          description: An entry that changed in the period.
+        - type: object
+          required:
+          - event
+          properties:
+            event:
+              type: string
+              enum:
+              - entry
+        description: An entry that changed in the period.
+      - allOf:
+        - $ref: '#/components/schemas/UndoSummary'
+          description: The last event after a success.
+        - type: object
+          required:
+          - event
+          properties:
+            event:
+              type: string
+              enum:
+              - finished
+        description: The last event after a success.
+      - type: object
+        description: The last event after a failure. Entries that were restored stay restored, and the request can be repeated.
+        required:
+        - status
+        - detail
+        - event
+        properties:
+          detail:
+            type: string
+            description: What is wrong, and what to do.
+          event:
+            type: string
+            enum:
+            - failed
+          status:
+            type: integer
+            format: int32
+            description: The HTTP status of the error.
+            minimum: 0
+      description: One line of the response.
+    UndoOutcome:
+      type: string
+      description: What an undo does with an entry. A preview reports what it would do.
+      enum:
+      - restored
+      - already_restored
+      - changed_again
+      - not_restored
+    UndoRequest:
+      type: object
+      description: What to take back.
+      required:
+      - from
+      - prefix
+      properties:
+        from:
+          type: string
+          description: 'The first moment of the period: RFC 3339, or a form such as `10m ago`.'
+        ignore_unreachable:
+          type: boolean
+          description: Takes counters back even if a node cannot be reached. They count twice if that node has run the same undo.
+        prefix:
+          type: string
+          description: Only keys that start with this. It must not be empty.
+        to:
+          type:
+          - string
+          - 'null'
+          description: The last moment of the period. The default is now.
+        write:
+          type: boolean
+          description: Writes the changes. Without it, the response is a preview.
+      additionalProperties: false
+    UndoSummary:
+      type: object
+      description: The number of entries with each outcome.
+      required:
+      - restored
+      - already_restored
+      - changed_again
+      - not_restored
+      properties:
+        already_restored:
+          type: integer
+          format: int64
+          description: Entries that needed no write.
+          minimum: 0
+        changed_again:
+          type: integer
+          format: int64
+          description: Entries that were changed again after the period.
+          minimum: 0
+        not_restored:
+          type: integer
+          format: int64
+          description: Entries whose change cannot be taken back.
+          minimum: 0
+        restored:
+          type: integer
+          format: int64
+          description: Entries that got their earlier value, or would get it.
+          minimum: 0
+        written_from:
+          type:
+          - string
+          - 'null'
+          description: When the undo began to write, in RFC 3339. Null if it wrote nothing.
+        written_to:
+          type:
+          - string
+          - 'null'
+          description: When it had written everything. Undoing this period takes the undo back.
     Uploaded:
       type: object
       description: The result of an upload.

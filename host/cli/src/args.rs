@@ -15,6 +15,9 @@ use crate::commands::migrate::MigrateArgs;
 use crate::commands::new::NewArgs;
 use crate::commands::node::{ModuleArgs, NodeArgs};
 use crate::commands::policy::PolicyArgs;
+use crate::commands::releases::ReleasesArgs;
+use crate::commands::releases::rollback::RollbackArgs;
+use crate::commands::releases::undeploy::UndeployArgs;
 use crate::commands::repair::RepairArgs;
 use crate::commands::retire::RetireArgs;
 use crate::commands::run::{RunArgs, ServeArgs};
@@ -22,10 +25,12 @@ use crate::commands::snapshot::SnapshotArgs;
 use crate::commands::sql::SqlArgs;
 use crate::commands::telemetry::TelemetryArgs;
 use crate::commands::tools::args::{
-    DiffArgs, ExportKeysArgs, GetArgs, ImportArgs, InspectArgs, KeysArgs, LogArgs, RemoveArgs, ReplayArgs,
-    SetArgs,
+    DiffArgs, ExportKeysArgs, GetArgs, HistoryArgs, ImportArgs, InspectArgs, KeysArgs, LogArgs, RemoveArgs,
+    ReplayArgs, SetArgs,
 };
 use crate::commands::trust::JoinArgs;
+use crate::commands::undo::UndoArgs;
+use crate::registry::{ConnectArgs, PullArgs, PushArgs};
 use crate::target::TargetArgs;
 
 /// Run WebAssembly components that share state.
@@ -73,11 +78,26 @@ pub(crate) enum Command {
     /// Upload a module to running nodes and switch them to it
     ///
     /// Every node compiles the module first. Then the nodes switch one at a time, without dropping requests.
-    /// If one fails, all are rolled back.
+    /// If one fails, all are rolled back. With --cluster, one node tests and publishes a signed release, and every
+    /// node switches by itself, also one that joins or returns later.
     #[command(after_help = "Examples:\n  \
         numax deploy shop.wasm --data ./data\n  \
-        numax deploy shop.wasm --node https://a:9102 --node https://b:9102 --token-file api.token")]
+        numax deploy shop.wasm --node https://a:9102 --node https://b:9102 --token-file api.token\n  \
+        numax deploy shop.wasm --cluster --key release.key --check /health --node https://a:9102")]
     Deploy(DeployArgs),
+    /// List the releases that `numax deploy --cluster` has published
+    ///
+    /// The last five of each module are kept.
+    #[command(after_help = "Example:\n  \
+        numax releases shop --data ./data")]
+    Releases(ReleasesArgs),
+    /// Return the whole cluster to an earlier release of a module
+    ///
+    /// This publishes a new signed release with the earlier one's files. It does not change the module's data.
+    #[command(after_help = "Examples:\n  \
+        numax rollback shop --key release.key --data ./data\n  \
+        numax rollback shop --to 3 --key release.key --node https://a:9102")]
+    Rollback(RollbackArgs),
     /// Create a project with a policy, a page, a test and the SDK
     ///
     /// This needs no network. In an existing directory it adds the missing files and overwrites nothing.
@@ -105,13 +125,26 @@ pub(crate) enum Command {
     /// Check a component's imports against its policy, without compiling or running it
     #[command(after_help = "Example:\n  numax check app.wasm")]
     Check {
-        /// Component to check; its policy is the file next to it
+        /// Component to check, or its oci:// reference; its policy is the file next to it
         #[arg(value_name = "APP.wasm")]
         module: PathBuf,
         /// Print JSON
         #[arg(long)]
         json: bool,
+        #[command(flatten)]
+        connect: ConnectArgs,
     },
+    /// Upload a module to an OCI registry
+    ///
+    /// Prints the module's reference by digest. Credentials come from `docker login` or `oras login`.
+    #[command(after_help = "Example:\n  numax push dist/shop.wasm oci://ghcr.io/acme/shop:1.4")]
+    Push(PushArgs),
+    /// Download a module from an OCI registry
+    ///
+    /// Prints the path of the component, and replaces no file. Unless a trusted key signed the policy or you accept it,
+    /// the policy gets the suffix .pulled and has no effect. `run`, `check` and `deploy` also take an oci:// reference.
+    #[command(after_help = "Example:\n  numax pull oci://ghcr.io/acme/shop:1.4 --out shop")]
+    Pull(PullArgs),
     /// Create, validate and show the configuration
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Config(ConfigArgs),
@@ -186,12 +219,13 @@ pub(crate) enum Command {
     #[command(after_help = "Example:\n  \
         numax start shop --data ./data")]
     Start(ModuleArgs),
-    /// Remove a deployed module from a running node
+    /// Remove a deployed module from a running node, or from the whole cluster
     ///
     /// Stops the module and deletes its uploaded files. Its keys are kept.
     #[command(after_help = "Example:\n  \
-        numax undeploy shop --data ./data")]
-    Undeploy(ModuleArgs),
+        numax undeploy shop --data ./data\n  \
+        numax undeploy shop --cluster --key release.key --data ./data")]
+    Undeploy(UndeployArgs),
     /// Print a running node's recent log messages
     ///
     /// The node keeps the last 256 KiB of messages in memory, including the output of its modules.
@@ -233,8 +267,18 @@ pub(crate) enum Command {
     /// Print the value of a key in every family that has it
     ///
     /// This works on a running node and on a stopped datastore.
-    #[command(after_help = "Example:\n  numax get demo:visits --family counters --data ./data")]
+    #[command(after_help = "Examples:\n  \
+        numax get demo:visits --family counters --data ./data\n  \
+        numax get demo:visits --at \"10m ago\"")]
     Get(GetArgs),
+    /// List the changes of a key on a running node, newest first
+    ///
+    /// Each line has the time by the writer's clock, the node, the family, and the value after the change. The read-only
+    /// token is enough.
+    #[command(after_help = "Examples:\n  \
+        numax history demo:visits --data ./data\n  \
+        numax history settings --from \"2h ago\" --limit 100 --json")]
+    History(HistoryArgs),
     /// Query a module's SQL tables on a running node
     ///
     /// Runs one SELECT statement on the tables that the module's policy declares. Long values are shortened to fit the
@@ -281,6 +325,15 @@ pub(crate) enum Command {
         numax import carts.jsonl --data ./data --dry-run\n  \
         numax import from-jq.jsonl --plain-strings")]
     Import(ImportArgs),
+    /// Take back what changed in a period, while all nodes keep running
+    ///
+    /// Gives each entry under the prefix the value that it had before the period. An entry that was changed again afterwards is
+    /// left alone and listed. Without --yes, it prints a preview. Exits with 1 if an entry cannot be restored. Node-local values
+    /// have no history, and are not restored.
+    #[command(after_help = "Examples:\n  \
+        numax undo --from '10m ago' --prefix cart: --data ./data\n  \
+        numax undo --from 2026-03-01T14:30:00Z --to 2026-03-01T14:35:00Z --prefix cart: --yes")]
+    Undo(UndoArgs),
     /// Compare two datastores and explain the first difference
     ///
     /// Stop both nodes first. Nothing is changed. Exits with 0 if they are equal, 1 if they differ, and 2 if they

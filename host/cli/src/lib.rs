@@ -11,6 +11,7 @@ mod logging;
 mod node_name;
 mod profiling;
 mod progress;
+mod registry;
 mod settings;
 mod target;
 mod upload;
@@ -47,7 +48,9 @@ pub fn main() -> ExitCode {
         Command::Dev(args) => commands::dev::run(&args),
         Command::Doctor { json } => commands::doctor::run(json),
         Command::Build(args) => commands::build::run(&args),
-        Command::Check { module, json } => commands::check::run(&module, json),
+        Command::Check { module, json, connect } => commands::check::run(&module, json, connect),
+        Command::Push(args) => registry::push(&args),
+        Command::Pull(args) => registry::pull(&args),
         Command::Config(args) => commands::config::run(&args),
         Command::Policy(args) => commands::policy::run(&args),
         Command::Ca(args) => commands::ca::run(&args),
@@ -61,7 +64,9 @@ pub fn main() -> ExitCode {
         Command::Reload(args) => commands::node::apply(&args, Action::Reload),
         Command::Stop(args) => commands::node::apply(&args, Action::Stop),
         Command::Start(args) => commands::node::apply(&args, Action::Start),
-        Command::Undeploy(args) => commands::node::apply(&args, Action::Remove),
+        Command::Undeploy(args) => commands::releases::undeploy::run(&args),
+        Command::Releases(args) => commands::releases::list(&args),
+        Command::Rollback(args) => commands::releases::rollback::run(&args),
         Command::Logs(args) => commands::logs::run(&args),
         Command::Peers(args) => commands::node::show(&args, "peers"),
         Command::Compare(args) => commands::node::compare(&args),
@@ -70,12 +75,14 @@ pub fn main() -> ExitCode {
         Command::Inspect(args) => commands::tools::inspect(&args),
         Command::Keys(args) => commands::tools::keys(&args),
         Command::Get(args) => commands::tools::get(&args),
+        Command::History(args) => commands::tools::history(&args),
         Command::Sql(args) => commands::sql::run(&args),
         Command::Claims(args) => commands::claims::run(&args),
         Command::Set(args) => commands::tools::set(&args),
         Command::Remove(args) => commands::tools::remove(&args),
         Command::Export(args) => commands::tools::export(&args),
         Command::Import(args) => commands::tools::import(&args),
+        Command::Undo(args) => commands::undo::run(&args),
         Command::Diff(args) => commands::tools::diff(&args),
         Command::Log(args) => commands::tools::log(&args),
         Command::Replay(args) => commands::tools::replay(&args),

@@ -31,7 +31,7 @@ pub struct Command {
 
 /// Changes a running node. Unless a method says otherwise, a change completes even if its future is dropped.
 #[async_trait::async_trait]
-pub trait RuntimeControl: RuntimeIntrospection {
+pub trait RuntimeControl: RuntimeIntrospection + crate::ReleaseControl {
     /// Runs a command and returns its exit code. `output` receives stdout and stderr; an empty first chunk on stdout
     /// signals that compilation has ended. Dropping the future ends the command.
     async fn run(&self, command: Command, output: [Sender<Bytes>; 2]) -> Result<i32, Problem>;
@@ -92,6 +92,12 @@ pub trait RuntimeControl: RuntimeIntrospection {
 
     /// Deletes a key in one family, or in all families that have it.
     async fn delete_key(&self, key: String, family: Option<String>) -> Result<(), Problem>;
+
+    /// Checks the request, and starts to take back a period's changes. Dropping the receiver ends the undo.
+    async fn undo(
+        &self,
+        request: crate::UndoRequest,
+    ) -> Result<tokio::sync::mpsc::Receiver<crate::UndoEvent>, Problem>;
 
     /// Removes one owner's claim and unmarked attempts under a key.
     async fn release_claim(&self, key: String, query: ReleaseQuery) -> Result<Released, Problem>;

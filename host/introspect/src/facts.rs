@@ -48,6 +48,8 @@ pub struct NodeFacts {
     pub majority_reachable: Option<bool>,
     /// When the node's newest snapshot in its own folder or bucket began, in Unix milliseconds.
     pub last_snapshot_ms: Option<u64>,
+    /// How far back the node can read its data.
+    pub history: crate::HistoryFacts,
     /// Bytes of log kept for peers that are behind.
     pub log_budget: u64,
     /// Free bytes on the datastore's disk.
@@ -66,7 +68,7 @@ pub enum NodeState {
     Ready,
     /// The log cannot be written. The node rejects writes until it is restarted.
     ReadOnly,
-    /// The node has modules, but all of them are stopped or failing.
+    /// All modules are stopped or failing, or the node has no version of a module whose release it cannot run.
     Unavailable,
     /// The disk is nearly full. The node rejects writes until space is freed.
     DiskFull,

@@ -3,37 +3,51 @@
 
 #![forbid(unsafe_code)]
 
+mod archive;
+mod checks;
 mod claims;
 mod control;
 mod facts;
 pub mod format;
 mod grid;
+mod history;
 mod import;
 mod logs;
 pub mod meters;
 mod metrics;
 mod problem;
+mod release_facts;
+mod releases;
 mod retire;
 mod sql;
 mod telemetry;
 pub mod text;
+mod undo;
 mod upload;
 mod values;
 pub mod views;
 
+pub use archive::{HistoryFacts, HistoryGap};
+pub use checks::{Check, Traffic};
 pub use claims::{ClaimFacts, ClaimPage, ClaimQuery, ReleaseQuery, Released, VoterFacts};
 pub use control::{Command, RuntimeControl};
 pub use facts::{
     ListedSnapshot, MemberFacts, ModuleFacts, NodeFacts, NodeState, QuotaFacts, SettingFacts, SnapshotFacts,
     Trouble,
 };
+pub use history::{HistoryQuery, KeyChange, KeyHistory};
 pub use import::{ImportOptions, ImportWarning, Imported, LineOutcome, LinePreview};
 pub use logs::{Level, LogRecord};
 pub use metrics::prometheus;
 pub use problem::Problem;
+pub use release_facts::{
+    ModuleReleases, Publication, ReleaseFacts, ReleaseList, ReleaseProgress, ReleaseRef,
+};
+pub use releases::ReleaseControl;
 pub use retire::{AuthorityKind, KnownNode, RetireOutcome, RetireRequest, RetiredNode};
 pub use sql::{RebuildFacts, SqlQuery, SqlResult, TablesFacts};
 pub use telemetry::TelemetryReport;
+pub use undo::{UndoEntry, UndoEvent, UndoOutcome, UndoRequest, UndoSummary};
 pub use upload::{Activation, Upload, UploadMode, Uploaded};
 pub use values::{KeyFacts, KeyPage, KeyQuery, KeyWrite, ValueFacts, ValueQuery};
 
@@ -76,6 +90,9 @@ pub trait RuntimeIntrospection: Send + Sync + 'static {
 
     /// What stands under a key.
     async fn values(&self, key: String, query: ValueQuery) -> Result<ValueFacts, Problem>;
+
+    /// The latest changes of a key. It reads the log. Dropping the future ends the search.
+    async fn key_history(&self, query: HistoryQuery) -> Result<KeyHistory, Problem>;
 
     /// Runs a read-only query on a module's tables. Dropping the future ends the query.
     async fn sql(&self, module: String, query: SqlQuery) -> Result<SqlResult, Problem>;

@@ -15,6 +15,8 @@ pub struct Meters {
     pub cluster: ClusterMeters,
     /// Loaded modules, by name.
     pub modules: BTreeMap<String, ModuleMeters>,
+    /// The version of each module that the node has or waits for, by name.
+    pub versions: BTreeMap<String, crate::views::ModuleVersion>,
     /// Snapshots.
     pub snapshots: SnapshotMeters,
     /// The process.

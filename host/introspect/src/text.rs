@@ -43,6 +43,7 @@ impl Display for NodeFacts {
         }
         writeln!(f, "copies     {}\nvoters     {}", self.copies(), self.voting())?;
         writeln!(f, "snapshot   {}", self.last_snapshot())?;
+        writeln!(f, "history    {}", self.history)?;
         write!(f, "datastore  {}", self.datastore.display())?;
         if let Some(engine) = self.engine {
             write!(f, " ({engine}, {})", self.durability)?;

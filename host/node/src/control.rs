@@ -107,6 +107,7 @@ impl RuntimeControl for Modules {
 
     async fn activate_module(&self, name: String, activation: Activation) -> Result<ModuleFacts, Problem> {
         let mut change = Change::begin(self.clone(), &name).await?;
+        change.set_checks(activation.checks.clone());
         let status = detached(async move { change.activate(activation).await.and(change.status()) }).await?;
         Ok(self.facts(name, &status))
     }
@@ -188,6 +189,13 @@ impl RuntimeControl for Modules {
             values::delete(replica, &key, &families)
         })
         .await
+    }
+
+    async fn undo(
+        &self,
+        request: numax_introspect::UndoRequest,
+    ) -> Result<tokio::sync::mpsc::Receiver<numax_introspect::UndoEvent>, Problem> {
+        crate::undo::start(self.node(), writable(self).await?, request).await
     }
 
     async fn release_claim(&self, key: String, query: ReleaseQuery) -> Result<Released, Problem> {

@@ -110,6 +110,7 @@ impl RuntimeIntrospection for Modules {
             || modules.iter().any(|(name, status)| is_awaited(status) && !self.is_changing(name));
         let none_serves = !modules.is_empty() && !modules.values().any(Status::can_serve);
         let store_trouble = open.and_then(|open| open.replica.trouble());
+        let for_releases = self.state_for_releases(&modules);
         let state = match store_trouble {
             _ if read_only.is_some() => NodeState::ReadOnly,
             _ if node.is_revoked() => NodeState::Revoked,
@@ -120,8 +121,8 @@ impl RuntimeIntrospection for Modules {
             _ if !node.is_caught_up() => NodeState::CatchingUp,
             _ if starts => NodeState::Starting,
             _ if node.is_behind_after_restart() => NodeState::CatchingUp,
-            _ if none_serves => NodeState::Unavailable,
-            _ => NodeState::Ready,
+            _ if none_serves && for_releases.is_none() => NodeState::Unavailable,
+            _ => for_releases.unwrap_or(NodeState::Ready),
         };
         let mut troubles = Vec::new();
         if let Some(reason) = read_only {
@@ -142,7 +143,8 @@ impl RuntimeIntrospection for Modules {
                 next: "`numax compare` shows the rows and what to do".to_owned(),
             });
         }
-        if state == NodeState::Unavailable {
+        troubles.extend(self.release_troubles(&modules));
+        if state == NodeState::Unavailable && none_serves {
             troubles.push(Trouble {
                 what: "none of its modules is running".to_owned(),
                 next: "`numax modules` shows why; `numax start` starts a stopped module".to_owned(),
@@ -206,6 +208,7 @@ impl RuntimeIntrospection for Modules {
         }
         let snapshots = node.snapshots().stats();
         troubles.extend(failed_snapshot(snapshots));
+        troubles.extend(node.archiver().troubles());
         let cluster = node.cluster_address().and_then(|address| address.listen);
         let http = self.http_address().map(|address| config.http_url(config.http_front.unwrap_or(address)));
         let listeners = [("http", http), ("cluster", cluster.map(|address| address.to_string()))];
@@ -231,12 +234,14 @@ impl RuntimeIntrospection for Modules {
             voters: claims::voters(&voters),
             majority_reachable: voters.has_majority,
             last_snapshot_ms: Some(snapshots.last_success_ms).filter(|ms| *ms > 0),
+            history: node.archiver().facts(),
             log_budget: open.map_or(config.op_log_budget.value.0, |open| open.log_budget),
             disk_free: disk.ok().map(|disk| disk.free),
         }
     }
 
     async fn diagnose(&self) -> NodeFacts {
+        self.node().archiver().refresh().await;
         if let Some(inspector) = self.node().inspector() {
             inspector.refresh_reports().await;
         }
@@ -312,11 +317,24 @@ impl RuntimeIntrospection for Modules {
     }
 
     async fn keys(&self, query: KeyQuery) -> Result<KeyPage, Problem> {
+        if query.at.is_some() {
+            return self.node().past().keys(query).await;
+        }
         look(self, move |store| numax_store_tools::look::keys(store, &query)).await
     }
 
     async fn values(&self, key: String, query: ValueQuery) -> Result<ValueFacts, Problem> {
+        if query.at.is_some() {
+            return self.node().past().values(key, query).await;
+        }
         look(self, move |store| numax_store_tools::look::values(store, &key, &query)).await
+    }
+
+    async fn key_history(
+        &self,
+        query: numax_introspect::HistoryQuery,
+    ) -> Result<numax_introspect::KeyHistory, Problem> {
+        self.node().past().changes(query).await
     }
 
     async fn sql(&self, module: String, query: SqlQuery) -> Result<SqlResult, Problem> {
@@ -336,7 +354,7 @@ impl RuntimeIntrospection for Modules {
             Some(inspector) => (inspector.reports().await, inspector.own_report()),
             None => {
                 let own = Report::local(node.opened_replica(), &node.history);
-                (BTreeMap::new(), Report { modules: Some(self.running_hashes()), ..own })
+                (BTreeMap::new(), own.with_modules(self.versions()))
             }
         };
         let id = node.opened_replica().map(|replica| replica.node().to_string()).unwrap_or_default();

@@ -6,6 +6,7 @@
 //! task that carries its effects out.
 
 mod added_peers;
+mod archiver;
 mod claims;
 mod cluster;
 pub mod config;
@@ -29,18 +30,24 @@ mod modules;
 mod names;
 mod network;
 mod node;
+mod past;
 mod problems;
+mod release_control;
+mod releases;
 mod retire;
 pub mod signing;
 mod snapshots;
 mod state_file;
 mod store_sizes;
 mod telemetry;
+mod undo;
 mod uploads;
 mod values;
+mod variables;
 mod views;
 mod yjs;
 
+pub use archiver::Archiver;
 pub use cluster::ClusterAddress;
 pub use error::NodeError;
 pub use introspect::snapshot_facts;
@@ -51,4 +58,5 @@ pub use snapshots::{SnapshotStats, Snapshots, cluster_of};
 pub use telemetry::Telemetry;
 pub use uploads::has_uploads;
 pub use values::OfflineDatastore;
+pub use variables::{VariableError, is_variable_name, resolve as resolve_variables};
 pub use yjs::Yjs;

@@ -15,6 +15,7 @@ use tokio::sync::watch;
 
 use crate::NodeError;
 use crate::added_peers::AddedPeers;
+use crate::archiver::Archiver;
 use crate::claims::ClaimService;
 use crate::cluster::{ClusterAddress, ClusterHandle};
 use crate::config::{NodeConfig, follow};
@@ -43,16 +44,20 @@ pub struct Node {
     /// Present if the node is in a cluster.
     pub(crate) added_peers: Option<Arc<AddedPeers>>,
     snapshots: Arc<Snapshots>,
+    archiver: Arc<Archiver>,
     /// Absent in a deterministic run, whose batches must not depend on real time.
     expiry: Option<Arc<Expiry>>,
     leftovers: Option<Arc<LeftoverTask>>,
     pub(crate) sizes: StoreSizes,
     pub(crate) imported_files: crate::values::OpenFiles,
+    /// Held by the undo that writes.
+    pub(crate) undo_lock: Arc<tokio::sync::Mutex<()>>,
     /// Connected peers, sampled only while telemetry is enabled.
     pub(crate) mean_peers: Arc<Mean>,
     pub(crate) history: Arc<History>,
     pub(crate) tap: Arc<Tap>,
     pub(crate) explorer: Arc<Explorer>,
+    pub(crate) past: Arc<crate::past::PastState>,
     bus: Bus,
     settings: watch::Receiver<NodeConfig>,
     _cluster_ports: Option<Arc<[OwnPort; 2]>>,
@@ -70,6 +75,7 @@ impl Node {
         crate::claims::check_voters(config)?;
         let datastore = Datastore::new(config, None);
         let snapshots = Snapshots::start(config, datastore.clone())?;
+        let archiver = Archiver::start(config, datastore.clone())?;
         let (bus, settings) = (Bus::default(), follow(config));
         bus.copies().configure(copies);
         let history = Arc::<History>::default();
@@ -111,12 +117,15 @@ impl Node {
             added_peers,
             expiry: Some(expiry),
             imported_files: Default::default(),
+            undo_lock: Arc::default(),
             leftovers: Some(leftovers),
+            archiver,
             snapshots,
             sizes: StoreSizes::default(),
             history,
             tap: Arc::default(),
             explorer: Arc::default(),
+            past: Arc::default(),
             bus,
             settings,
             mean_peers: Arc::default(),
@@ -136,17 +145,20 @@ impl Node {
         let (_, settings) = watch::channel(config.clone());
         Ok(Self {
             claims: ClaimService::new(config, datastore.clone(), true),
+            archiver: Archiver::off(datastore.clone()),
             datastore,
             cluster: None,
             added_peers: None,
             expiry: None,
             imported_files: Default::default(),
+            undo_lock: Arc::default(),
             leftovers: None,
             snapshots,
             sizes: StoreSizes::default(),
             history: Arc::default(),
             tap: Arc::default(),
             explorer: Arc::default(),
+            past: Arc::default(),
             bus: Bus::default(),
             settings,
             mean_peers: Arc::default(),
@@ -250,6 +262,12 @@ impl Node {
         &self.snapshots
     }
 
+    /// The log archive of this node.
+    #[must_use]
+    pub fn archiver(&self) -> &Arc<Archiver> {
+        &self.archiver
+    }
+
     /// Where the cluster listens, if there is one.
     #[must_use]
     pub fn cluster_address(&self) -> Option<ClusterAddress> {
@@ -326,6 +344,8 @@ impl Node {
             self.hand_over(cluster).await;
             cluster.shutdown().await;
         }
+        let limit = self.settings.borrow().shutdown_timeout.value / 3;
+        self.archiver.stop(limit).await;
         if let Some(open) = self.datastore.opened()
             && let Err(error) = open.replica.shutdown().await
         {

@@ -4,16 +4,21 @@
 //! build a [`Lan`](crate::lan::hosts::Lan), and with which all that it started ends.
 
 mod browser;
+mod collector;
 mod discovery;
 mod guests;
 mod guide;
 mod managed;
 mod nginx;
 mod prometheus;
+mod registry;
 mod schemathesis;
+mod spin_app;
 mod telemetry;
 mod terraform;
+mod traces;
 mod transport;
+mod wasi03;
 
 use crate::jobs::{self, Job, Tally};
 use crate::lan::network::{self, CURL, DNSMASQ, Tool};
@@ -40,6 +45,7 @@ const CASES: &[Case] = &[
     ("prometheus", &[CURL], prometheus::three_nodes),
     ("schemathesis", &[CURL], schemathesis::no_server_errors),
     ("terraform", &[CURL], terraform::lifecycle),
+    ("terraform_release", &[CURL], terraform::release),
 ];
 
 /// The reason to skip a case on this machine, if there is one. An error fails the case.
@@ -50,7 +56,7 @@ fn prepare(name: &str) -> Prepared {
     match name {
         "prometheus" => prometheus::prepare(),
         "schemathesis" => schemathesis::prepare(),
-        "terraform" => terraform::prepare(),
+        "terraform" | "terraform_release" => terraform::prepare(),
         _ => Ok(None),
     }
 }
@@ -62,8 +68,12 @@ const GUESTS: &[GuestCase] = &[
     ("browser", browser::TOOLS, browser::example_apps),
     ("legacy_c", &[("clang", "clang"), ("wasm-ld", "lld")], guests::legacy_c),
     ("other_hosts", &[], guests::other_hosts),
+    ("wasi_03", &[], wasi03::guests_of_other_tools),
+    ("registry_with_oras", registry::TOOLS, registry::with_oras),
+    ("spin_app_from_a_registry", registry::TOOLS, spin_app::from_a_registry),
     ("nginx", nginx::TOOLS, nginx::reverse_proxy),
     ("telemetry_collector", &[], telemetry::collector),
+    ("traces_with_a_collector", &[], traces::three_nodes),
 ];
 
 /// Options of `cargo xtask test --others`.

@@ -18,10 +18,12 @@ pub mod guide;
 mod install;
 mod layouts;
 mod least;
+mod releases;
 mod repeat;
 mod security;
 mod shops;
 mod storm;
+mod undo;
 
 use crate::jobs::{self, Job, Tally};
 use crate::setup::{self, Language};
@@ -91,6 +93,7 @@ const CASES: &[Case] = &[
     ("hocuspocus_providers_work_without_a_guest", families::hocuspocus),
     ("late_node_that_knows_one_address_gets_everything", convergence::late_node),
     ("partition_heals", convergence::long_absence),
+    ("every_node_follows_releases_under_load", releases::cluster_follows),
     ("nodes_are_replaced_in_turn_under_load", |bench| {
         crate::upgrade::in_turn([&bench.numax, &bench.numax], bench.rust()?, &bench.home)
     }),
@@ -111,6 +114,7 @@ const CASES: &[Case] = &[
     ("node_of_another_cluster_gets_nowhere", security::other_cluster),
     ("garbage_on_the_cluster_port_disturbs_nobody", security::garbage),
     ("a_short_storm_loses_nothing_acknowledged", storm::short),
+    ("a_deleted_prefix_comes_back_under_load", undo::deleted_prefix),
 ];
 
 /// Runs the cases that the filter selects, from both tiers.

@@ -7,15 +7,18 @@ mod commands;
 mod error;
 mod extract;
 mod form;
+mod history;
 mod keys;
 mod logs;
 mod modules;
 mod nodes;
 mod openapi;
 mod peers;
+mod releases;
 mod snapshots;
 mod sql;
 mod status;
+mod undo;
 mod views;
 
 use std::sync::Arc;
@@ -46,6 +49,9 @@ fn routes() -> OpenApiRouter<Arc<dyn RuntimeControl>> {
         .routes(routes!(modules::reload_module))
         .routes(routes!(modules::stop_module))
         .routes(routes!(modules::start_module))
+        .routes(routes!(releases::list_releases))
+        .routes(routes!(releases::publish_release))
+        .routes(routes!(releases::find_missing_files))
         .routes(routes!(sql::query_tables))
         .routes(routes!(commands::run_uploaded_command))
         .routes(routes!(commands::run_local_command))
@@ -59,6 +65,8 @@ fn routes() -> OpenApiRouter<Arc<dyn RuntimeControl>> {
         // The empty key is valid, but a path parameter never matches an empty segment.
         .route("/api/v1/keys/", get(keys::get_key).put(keys::set_key).delete(keys::delete_key))
         .routes(routes!(keys::import_keys))
+        .routes(routes!(undo::undo_changes))
+        .routes(routes!(history::get_history))
         .routes(routes!(claims::list_claims))
         .routes(routes!(claims::release_claim))
         .route("/api/v1/claims/", delete(claims::release_claim))

@@ -3,6 +3,8 @@
 mod call;
 mod endpoint;
 mod error;
+mod releases;
+mod undo;
 
 use std::io;
 use std::ops::ControlFlow;
@@ -134,6 +136,14 @@ impl Client {
     /// Gets the values of a key, as JSON or as text for a terminal.
     pub async fn values(&self, key: &str, query: &ValueQuery, json: bool) -> Result<String> {
         self.text(Call::new(Method::GET, &["keys", key]).query(query)?.format(json)).await
+    }
+
+    /// Gets the latest changes of a key. There is no timeout, because the node may read a long archive.
+    pub async fn key_history(
+        &self,
+        query: &numax_introspect::HistoryQuery,
+    ) -> Result<numax_introspect::KeyHistory> {
+        self.parsed(Call::new(Method::GET, &["history"]).query(query)?).await
     }
 
     /// Sets a key.

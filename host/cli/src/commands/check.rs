@@ -5,24 +5,29 @@ use std::path::Path;
 
 use numax_node::config::{ModuleConfig, load};
 use numax_node::guarded;
-use numax_policy::{Capability, Handler, Policy, PolicyError};
+use numax_policy::{Capability, Handler, PolicyError};
 use numax_runtime::{Artifact, LoadError, ModuleOptions};
 use serde_json::json;
 
 use super::{print, print_json};
 use crate::exit::Failure;
+use crate::registry::{self, ConnectArgs, RegistryArgs, Use};
 use crate::settings;
 
-pub(crate) fn run(module: &Path, as_json: bool) -> Result<(), Failure> {
+pub(crate) fn run(module: &Path, as_json: bool, connect: ConnectArgs) -> Result<(), Failure> {
+    let mut config = ModuleConfig::file(module);
+    if registry::is_reference(module) {
+        registry::resolve(&mut config, &RegistryArgs { connect, accept_policy: false }, Use::Check)?;
+    }
+    let module = config.path.as_path();
     if !module.exists() {
         return Err(super::run::modules::absent(module));
     }
-    let config = ModuleConfig::file(module);
     let mut warnings = Vec::from_iter(config.policy_warning());
-    let policy = match Policy::load_beside(module) {
+    let policy = match config.read_policy() {
         Err(missing @ PolicyError::Missing { .. }) => {
             warnings.push(missing.to_string());
-            Policy::default_denied()
+            Artifact::without_policy(module).map_err(Failure::failed)?.policy().clone()
         }
         found => found.map_err(Failure::policy)?,
     };
@@ -72,7 +77,8 @@ fn obstacles(config: &ModuleConfig, module: &Artifact) -> Vec<String> {
     {
         all.push(refusal.to_string());
     }
-    if module.handlers().contains(&Handler::Http) && !policy.allows(Capability::Serve, "") {
+    let serves = module.handlers().iter().any(|handler| matches!(handler, Handler::Http | Handler::Service));
+    if serves && !policy.allows(Capability::Serve, "") {
         all.push("every request will get 403: its policy lacks network.serve = true".to_owned());
     }
     all

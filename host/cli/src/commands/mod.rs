@@ -15,6 +15,7 @@ pub(crate) mod migrate;
 pub(crate) mod new;
 pub(crate) mod node;
 pub(crate) mod policy;
+pub(crate) mod releases;
 mod reload;
 pub(crate) mod repair;
 pub(crate) mod retire;
@@ -25,6 +26,7 @@ pub(crate) mod telemetry;
 pub(crate) mod tools;
 pub(crate) mod top;
 pub(crate) mod trust;
+pub(crate) mod undo;
 
 use std::io::{ErrorKind, Write, stdout};
 

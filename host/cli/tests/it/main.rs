@@ -4,6 +4,7 @@
 
 mod advisory;
 mod api;
+mod archive;
 mod build;
 mod ca;
 mod cluster;
@@ -22,6 +23,8 @@ mod new;
 mod node_keys;
 mod policy;
 mod program;
+#[cfg(feature = "oci")]
+mod registry;
 mod run;
 #[cfg(feature = "object-store")]
 mod shared_bucket;
@@ -32,4 +35,6 @@ mod snapshot_bucket;
 mod snapshot_metrics;
 mod telemetry;
 mod tools;
+#[cfg(feature = "traces")]
+mod traces;
 mod usage;

@@ -1,6 +1,7 @@
 //! The metrics of a node. Label values come from closed sets (modules, members, states), never from keys or error texts.
 
 mod format;
+mod history;
 mod modules;
 
 use std::time::Duration;
@@ -16,10 +17,12 @@ pub fn prometheus(source: &dyn RuntimeIntrospection) -> String {
     node(&mut page, &facts);
     store(&mut page, &meters.store);
     snapshots(&mut page, &meters.snapshots);
+    history::facts(&mut page, &facts.history);
     members(&mut page, &source.members());
     replication(&mut page, &meters.cluster);
     let modules = source.modules();
     modules::facts(&mut page, &modules);
+    modules::releases(&mut page, &meters.versions);
     modules::tables(&mut page, &modules);
     modules::meters(&mut page, &meters.modules);
     process(&mut page, &facts, &meters.process);

@@ -121,11 +121,12 @@ fn words(key: &Key, value: &Value<'_>, folder: &Path) -> Option<Vec<String>> {
 }
 
 fn module(value: &Value<'_>, folder: &Path, guaranteed: &mut u64) -> Option<ModuleConfig> {
-    let section = value.section(&["path", "policy", "name", "build", "hosts", "guarantee_percent", "env"])?;
+    let known = ["path", "policy", "name", "build", "hosts", "guarantee_percent", "env", "variables"];
+    let section = value.section(&known)?;
     let path = section.require("path", "the component, such as \"target/app.wasm\"")?.string()?;
     let text = |key: &str| section.get(key).and_then(|value| value.string());
     Some(ModuleConfig {
-        path: folder.join(path),
+        path: if path.starts_with("oci://") { path.into() } else { folder.join(path) },
         policy: text("policy").map(|policy| folder.join(policy)),
         name: text("name"),
         build: text("build").map(|project| folder.join(project)),
@@ -138,6 +139,14 @@ fn module(value: &Value<'_>, folder: &Path, guaranteed: &mut u64) -> Option<Modu
             .collect(),
         guarantee_percent: section.get("guarantee_percent").and_then(|value| guarantee(&value, guaranteed)),
         env: section.get("env").map(|value| env(&value)).unwrap_or_default(),
+        variables: section
+            .get("variables")
+            .and_then(|value| value.list())
+            .iter()
+            .flatten()
+            .filter_map(variable)
+            .collect(),
+        release: None,
         version: None,
         is_built_in: false,
     })
@@ -166,6 +175,15 @@ fn host(value: &Value<'_>) -> Option<String> {
     if !name.split('.').all(is_label) {
         let help = "write it without a scheme, port or wildcard, such as \"shop.example\"";
         value.report(format!("`{}` is not a host name", value.name()), Some(help));
+    }
+    Some(name)
+}
+
+fn variable(value: &Value<'_>) -> Option<String> {
+    let name = value.string()?;
+    if !crate::variables::is_variable_name(&name) {
+        let help = "write only the name, with ASCII letters, digits and `_`; the node supplies the value";
+        value.report(format!("`{}` is not a variable name", value.name()), Some(help));
     }
     Some(name)
 }

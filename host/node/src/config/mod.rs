@@ -94,6 +94,10 @@ pub struct ModuleConfig {
     pub guarantee_percent: Option<u64>,
     /// Variables of this module alone.
     pub env: Vec<(String, String)>,
+    /// The names of variables whose values the node supplies when it loads the module.
+    pub variables: Vec<String>,
+    /// The number of the release, for a module that came from one.
+    pub release: Option<u64>,
     /// The id of the upload, for a module that came through the API.
     pub version: Option<String>,
     /// True for the module of `http.yjs`, which has no files.
@@ -112,6 +116,8 @@ impl ModuleConfig {
             hosts: Vec::new(),
             guarantee_percent: None,
             env: Vec::new(),
+            variables: Vec::new(),
+            release: None,
             version: None,
             is_built_in: false,
         }

@@ -249,6 +249,8 @@ settings! {
         ["storage", "snapshot_interval", "NX_SNAPSHOT_INTERVAL", "--snapshot-interval", "DURATION"];
     /// Number of this node's scheduled snapshots to keep
     snapshot_keep: usize = "5", ["storage", "snapshot_keep", "NX_SNAPSHOT_KEEP", "--snapshot-keep", "N"];
+    /// How long to keep an archive of the log in the snapshot directory, such as 30d; off if unset or zero
+    history: Option<Duration>, ["storage", "history", "NX_HISTORY", "--history", "DURATION"];
 
     /// Address to serve HTTP modules on; if the default port is in use, a free port is chosen
     http: SocketAddr = "127.0.0.1:8080", ["http", "listen", "NX_HTTP", "--http", "ADDR"];
@@ -319,12 +321,17 @@ settings! {
     /// Reject modules without a signed policy: true, false
     require_signature: bool = "false",
         ["policy", "require_signature", "NX_REQUIRE_SIGNATURE", "--require-signature", "BOOL"];
-    /// Comma-separated ids of the keys trusted to sign policies, in addition to the node's own key
+    /// Comma-separated ids of the keys trusted to sign releases and policies; the node's own key counts only for policies
     trusted_keys: Vec<NodeId>, ["policy", "trusted_keys", "NX_TRUSTED_KEYS", "--trusted-keys", "IDS"], live;
     /// File to record allowed and denied host calls in, as JSON lines; off if unset
     audit_log: Option<PathBuf>, ["policy", "audit_log", "NX_AUDIT_LOG", "--audit-log", "FILE"];
     /// Size at which the audit log is rotated; the previous file and some older records are kept
     audit_log_size: ByteSize = "64MiB", ["policy", "audit_log_size", "NX_AUDIT_LOG_SIZE", "--audit-log-size", "SIZE"];
+
+    /// Directory with one file for each variable that modules name, called NAME or MODULE.NAME; a changed file reloads the module
+    secrets_dir: Option<PathBuf>, ["secrets", "dir", "NX_SECRETS_DIR", "--secrets-dir", "DIR"];
+    /// File with NAME=VALUE lines for the variables that modules name; a changed value reloads the module
+    secrets_env_file: Option<PathBuf>, ["secrets", "env_file", "NX_ENV_FILE", "--env-file", "FILE"];
 
     /// Address to serve /health, /ready and /metrics on; off if unset
     observability_listen: Option<Address>,

@@ -15,6 +15,7 @@ mod families;
 mod logs;
 mod metrics;
 mod modules;
+mod releases;
 mod snapshot;
 mod tables;
 mod told;

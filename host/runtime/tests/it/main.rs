@@ -42,3 +42,4 @@ mod server;
 mod sole_voter;
 mod sql;
 mod turns;
+mod wasi3;

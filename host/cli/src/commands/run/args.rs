@@ -5,23 +5,26 @@ use std::path::PathBuf;
 use clap::{ArgAction, Args};
 
 use super::print::PrintArgs;
+use crate::registry::RegistryArgs;
 use crate::settings::SettingsArgs;
 use crate::target::AuthArgs;
 
 #[derive(Debug, Args)]
 pub(crate) struct ServeArgs {
-    /// Components to run [default: the modules in numax.toml]
+    /// Components to run, as files or oci:// references [default: the modules in numax.toml]
     #[arg(value_name = "APP.wasm")]
     pub modules: Vec<PathBuf>,
     /// Policy file, when running a single component [default: the file next to the component]
     #[arg(long, value_name = "FILE")]
     pub policy: Option<PathBuf>,
-    /// Set an environment variable for the modules whose policy grants it (repeatable)
-    #[arg(long, value_name = "NAME=VALUE")]
+    /// Set an environment variable for the modules whose policy grants it; NAME alone takes the value from your environment (repeatable)
+    #[arg(long, value_name = "NAME[=VALUE]")]
     pub env: Vec<String>,
     /// Serve Yjs documents at every path, to y-websocket and hocuspocus clients, without a module
     #[arg(long)]
     pub yjs: bool,
+    #[command(flatten)]
+    pub registry: RegistryArgs,
     #[command(flatten)]
     pub settings: SettingsArgs,
     /// Reload a module when its component or policy file changes

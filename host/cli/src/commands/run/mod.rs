@@ -25,8 +25,8 @@ pub(crate) fn run(mut args: RunArgs) -> Result<(), Failure> {
     let (inputs, mut config, mut modules) = prepare(&args.common, !args.deterministic)?;
     // A one-off command must not start the server that `numax.toml` describes.
     let is_one_off = || {
-        let named = &args.common.modules;
-        let only_commands = !named.is_empty() && named.iter().all(|path| modules::is_command(path));
+        let only_commands =
+            !args.common.modules.is_empty() && modules.iter().all(|module| modules::is_command(&module.path));
         only_commands || !args.print.is_empty() || args.deterministic || args.node.is_some()
     };
     let mentions_yjs = config.http_yjs.explicit() || config.http_ask.explicit();
@@ -34,7 +34,8 @@ pub(crate) fn run(mut args: RunArgs) -> Result<(), Failure> {
         add_yjs(&config, &mut modules)?;
     }
     let has_listener = config.api_listen.value.or(config.dashboard_listen.value).is_some();
-    let is_managed = has_listener || has_uploads(&config.datastore.value);
+    let follows_releases = config.clustered() && !config.trusted_keys.value.is_empty();
+    let is_managed = has_listener || follows_releases || has_uploads(&config.datastore.value);
     if modules.is_empty() && !config.clustered() && !is_managed && args.print.is_empty() {
         return Err(Failure::usage(
             "nothing to run: name a component, or list [[module]] in numax.toml; \
@@ -89,6 +90,7 @@ fn prepare(args: &ServeArgs, inherit_env: bool) -> Result<(Inputs, NodeConfig, V
     }
     logging::start(config.log_level.value, config.log_format.value);
     config.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    logging::start_traces(&config);
     let modules = modules::wanted(args, &config, inherit_env)?;
     warn_of_unknown(&inputs, &modules);
     config.compiler = numax_os::process::own_program();

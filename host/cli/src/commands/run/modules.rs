@@ -11,6 +11,7 @@ use numax_runtime::Artifact;
 use super::args::ServeArgs;
 use crate::commands::build::{BuildArgs, build_with_progress};
 use crate::exit::Failure;
+use crate::registry::{self, Use};
 
 /// Finds the modules, and builds those of `numax.toml` that can be built and are not there yet.
 /// With `inherit_env`, core modules get the variables of this process.
@@ -30,6 +31,12 @@ pub(crate) fn wanted(
         )));
     }
     let common = variables(&args.env)?;
+    for module in &mut list {
+        module.policy = args.policy.clone().or(module.policy.take());
+        if registry::is_reference(&module.path) {
+            registry::resolve(module, &args.registry, Use::Run(config))?;
+        }
+    }
     let mut missing: Vec<Failure> =
         list.iter().filter_map(|module| present(module, config.require_signature.value).err()).collect();
     // Beside others that can run, a missing one is tried again like any that fails to load.
@@ -39,7 +46,6 @@ pub(crate) fn wanted(
     }
     fatal.map_or(Ok(()), Err)?;
     for module in &mut list {
-        module.policy = args.policy.clone().or(module.policy.take());
         module.env.splice(0..0, common.iter().cloned());
         if inherit_env && is_legacy(&module.path) {
             module.env.splice(0..0, inherited());
@@ -146,11 +152,16 @@ fn project_of(wasm: &Path) -> Option<PathBuf> {
     numax_builder::detect(project).is_ok().then(|| project.to_path_buf())
 }
 
-/// The values of `--env`.
+/// The values of `--env`. A name without a value takes it from the environment of this process.
 pub(crate) fn variables(list: &[String]) -> Result<Vec<(String, String)>, Failure> {
     let one = |text: &String| match text.split_once('=') {
         Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
-        _ => Err(Failure::usage(format!("--env {text}: write NAME=VALUE"))),
+        None if !text.is_empty() => std::env::var(text).map(|value| (text.clone(), value)).map_err(|_| {
+            Failure::usage(format!(
+                "--env {text}: your environment has no such variable; export it, or write NAME=VALUE"
+            ))
+        }),
+        _ => Err(Failure::usage("--env needs a name; write NAME=VALUE or NAME")),
     };
     list.iter().map(one).collect()
 }
