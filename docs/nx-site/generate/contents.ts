@@ -40,10 +40,16 @@ const CURRENT: Entry[] = [
       { label: 'Examples', items: [['examples', 'Overview'], 'examples/*'] },
     ],
   },
-  { label: 'Run nodes', items: ['guides/production', 'guides/cluster', 'guides/copies', 'guides/http', 'guides/policies', 'guides/api', 'guides/snapshots'] },
+  {
+    label: 'Run nodes',
+    items: [
+      'guides/production', 'guides/cluster', 'guides/deploy', 'guides/registries', 'guides/copies', 'guides/http',
+      'guides/secrets', 'guides/policies', 'guides/api', 'guides/snapshots', 'guides/recover',
+    ],
+  },
   {
     label: 'Monitor',
-    items: ['guides/monitoring', 'guides/alerts', 'guides/dashboard', 'guides/top', 'guides/finding-a-divergence', 'guides/telemetry'],
+    items: ['guides/monitoring', 'guides/alerts', 'guides/tracing', 'guides/dashboard', 'guides/top', 'guides/finding-a-divergence', 'guides/telemetry'],
   },
   {
     label: 'Upgrade and migrate',
