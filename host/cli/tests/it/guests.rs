@@ -46,7 +46,9 @@ fn a_request_that_does_not_end_keeps_no_module_from_its_shutdown() {
     let (answer, _open) = ask(&mut node, "POST /hold");
     assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
     node.signal("TERM");
-    let ended = node.end().expect(0, &[]);
+    // The guest may see its connection close before it is stopped, and then prints a panic of its own.
+    let ended = node.end();
+    assert_eq!(ended.code, Some(0), "{}", ended.err);
     assert!(ended.out.contains("2 shutdown"), "{}", ended.out);
 }
 

@@ -178,15 +178,22 @@ async fn what_a_guest_has_only_read_leaves_when_it_is_durable_or_not_at_all() {
     assert_eq!(answer, (200, "2".to_owned(), false));
     drop((server, node, faults));
 
-    let (node, faults, hold) = Node::held(fsync);
-    node.write(|draft| draft.counter_increment(&key("a"), 1).unwrap()).await;
-    let server = turns(&node, "failures-read-lost").await;
-    assert_eq!(get(server.addr(), "/read").await.text(), "1");
-    let (status, text, early) = read_unsynced(&node, &server, &hold, || fail_sync(&faults)).await;
-    assert_eq!((status, early), (503, false), "{text}");
-    assert!(!text.contains('2'), "{text}");
-    // What is shown now was durable before, and needs no waiting.
-    only_reads(&node, &server, 1).await;
+    for _ in 0..20 {
+        let (node, faults, hold) = Node::held(fsync);
+        node.write(|draft| draft.counter_increment(&key("a"), 1).unwrap()).await;
+        let server = turns(&node, "failures-read-lost").await;
+        assert_eq!(get(server.addr(), "/read").await.text(), "1");
+        let (status, text, early) = read_unsynced(&node, &server, &hold, || fail_sync(&faults)).await;
+        // On a busy machine the guest may read only after the failure, and then rightly sees the durable value.
+        if (status, &*text, early) == (200, "1", false) {
+            continue;
+        }
+        assert_eq!((status, early), (503, false), "{text}");
+        assert!(!text.contains('2'), "{text}");
+        // What is shown now was durable before, and needs no waiting.
+        return only_reads(&node, &server, 1).await;
+    }
+    panic!("the guest never read the value before its sync failed");
 }
 
 #[tokio::test]
