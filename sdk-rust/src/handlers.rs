@@ -236,6 +236,17 @@ macro_rules! __export {
                 $crate::http::serve(&HANDLERS, request, out)
             }
         });
+        $crate::__export!(@ export_request __export_request numax::runtime::request_handler {
+            fn respond(
+                method: ::std::string::String,
+                url: ::std::string::String,
+                headers: ::std::vec::Vec<u8>,
+                body: ::std::vec::Vec<u8>,
+                out: $crate::bindings::imports::wasi::http::types::ResponseOutparam,
+            ) -> ::core::option::Option<$crate::http::Returned> {
+                $crate::http::respond(&HANDLERS, &method, &url, &headers, body, out)
+            }
+        });
         // A second one would never be asked: let the compiler refuse its export.
         $crate::__export!(http: $($rest)*);
     };

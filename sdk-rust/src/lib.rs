@@ -59,6 +59,8 @@ pub mod bindings {
     pub mod export_message;
     pub mod export_peer;
     pub mod export_remote_op;
+    #[cfg(feature = "http")]
+    pub mod export_request;
     pub mod export_tick;
     pub mod imports;
 }

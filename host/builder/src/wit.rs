@@ -20,7 +20,7 @@ pub const VERSION: &str = "0.2.0";
 const NUMAX: &[(&str, &str)] = files!(
     "blobs.wit" "changes.wit" "claims.wit" "cluster.wit" "common.wit" "counters.wit" "crypto.wit" "docs.wit" "expiring.wit"
     "lifecycle.wit" "lists.wit" "live.wit" "local.wit" "maps.wit" "messaging.wit" "passwords.wit" "registers.wit" "sets.wit"
-    "sql.wit" "timers.wit" "turn.wit" "worlds.wit"
+    "requests.wit" "sql.wit" "timers.wit" "turn.wit" "worlds.wit"
 );
 
 /// The WASI packages it uses, one file each. A package stands after those it uses: that is the order to parse them in.
@@ -158,7 +158,7 @@ mod tests {
     #[test]
     fn every_world_of_the_lists_is_there_and_exports_its_interface() {
         let (resolve, package) = Wit.resolve().unwrap();
-        let handlers = [&Handler::ALL[..], &[Handler::RemoteOp]].concat();
+        let handlers = [&Handler::ALL[..], &[Handler::RemoteOp, Handler::Request]].concat();
         for handler in &handlers {
             let world = resolve.select_world(&[package], Some(handler.world())).unwrap();
             let exports: Vec<_> =

@@ -20,6 +20,8 @@ pub enum Handler {
     Message,
     /// `wasi:http/incoming-handler`: HTTP requests.
     Http,
+    /// `request-handler`: small HTTP requests in one call. It only accompanies [`Http`](Self::Http), so no list here has it.
+    Request,
     /// `wasi:http/handler`: HTTP requests, in WASI 0.3.
     Service,
     /// `wasi:cli/run`: a command.
@@ -47,6 +49,7 @@ impl Handler {
             Self::Peer => "with-peer",
             Self::Message => "with-message",
             Self::Http => "with-http",
+            Self::Request => "with-request",
             Self::Service => "service",
             Self::Run => "with-run",
             Self::Watcher => "watch-service",
@@ -64,6 +67,7 @@ impl Handler {
             Self::Peer => "numax:runtime/peer-handler",
             Self::Message => "numax:runtime/message-handler",
             Self::Http => "wasi:http/incoming-handler",
+            Self::Request => "numax:runtime/request-handler",
             Self::Service => "wasi:http/handler",
             Self::Run => "wasi:cli/run",
             Self::Watcher => "wasi:keyvalue/watcher",

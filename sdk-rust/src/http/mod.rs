@@ -8,6 +8,8 @@ pub(crate) mod body;
 mod fetch;
 pub(crate) mod log;
 #[cfg(target_arch = "wasm32")]
+mod one_call;
+#[cfg(target_arch = "wasm32")]
 mod outgoing;
 mod request;
 mod response;
@@ -16,6 +18,9 @@ mod wasi;
 
 pub use body::Body;
 pub use fetch::{Fetch, fetch};
+#[cfg(target_arch = "wasm32")]
+#[doc(hidden)]
+pub use one_call::{Returned, respond};
 pub use request::RequestExt;
 pub use response::{HttpError, IntoResponse};
 #[cfg(feature = "axum")]

@@ -15,11 +15,19 @@ const STEP: usize = 64 << 10;
 
 #[doc(hidden)]
 pub fn serve(handlers: &Handlers, incoming: raw::IncomingRequest, out: raw::ResponseOutparam) {
-    let answer = match request(incoming) {
+    send(out, answer(handlers, request(incoming)));
+}
+
+pub(super) fn answer(handlers: &Handlers, request: io::Result<Request>) -> Response {
+    match request {
         Ok(request) => handlers.answer(request).unwrap_or_default(),
         Err(e) => (400, format!("the request cannot be read: {e}\n")).into_response(),
-    };
-    send(out, answer);
+    }
+}
+
+/// Whether the handler gets the request's body. Finding a body empty takes five calls of the host.
+pub(super) fn has_body(request: &Request) -> bool {
+    !matches!(*request.method(), Method::GET | Method::HEAD) || request.headers().contains_key(CONTENT_LENGTH)
 }
 
 fn request(incoming: raw::IncomingRequest) -> io::Result<Request> {
@@ -46,10 +54,7 @@ fn request(incoming: raw::IncomingRequest) -> io::Result<Request> {
         let value = value.try_into().map_err(io::Error::other)?;
         request.headers_mut().try_append(name, value).map_err(io::Error::other)?;
     }
-    if matches!(*request.method(), Method::GET | Method::HEAD)
-        && !request.headers().contains_key(CONTENT_LENGTH)
-    {
-        // Finding a body empty takes five calls of the host.
+    if !has_body(&request) {
         return Ok(request);
     }
     let mut body =
@@ -108,7 +113,7 @@ impl<M> Read for Incoming<M> {
     }
 }
 
-fn send(out: raw::ResponseOutparam, answer: Response) {
+pub(super) fn send(out: raw::ResponseOutparam, answer: Response) {
     let (head, body) = answer.into_parts();
     let mut headers = Vec::with_capacity(head.headers.len() + 1);
     headers.extend(

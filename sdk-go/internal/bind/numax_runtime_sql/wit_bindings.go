@@ -3,9 +3,9 @@
 // This code was generated from the following packages:
 //     wasi:io@0.2.12
 //     wasi:clocks@0.2.12
+//     wasi:random@0.2.12
 //     wasi:filesystem@0.2.12
 //     wasi:sockets@0.2.12
-//     wasi:random@0.2.12
 //     wasi:cli@0.2.12
 //     wasi:http@0.2.12
 //     numax:runtime@0.2.0

@@ -21,6 +21,9 @@ const RUNTIME: (&str, &str) = ("go.bytecodealliance.org/pkg/wit/", "numax.dev/sd
 /// Where the generator expects a package for each exported interface; one package of ours stands for all of them.
 const GUEST: &str = "numax.dev/sdk/internal/guest";
 
+/// The types of the one handler that declares its own.
+const RESPONSE_TYPES: &str = "numax_runtime_request_handler/wit_bindings.go";
+
 /// The generated part of `sdk-go`.
 ///
 /// # Errors
@@ -31,12 +34,17 @@ pub fn sdk() -> Result<Generated, BuildError> {
     let mut files = world("imports")?;
     // This world has no exports. Go reads its environment by itself.
     files.retain(|(path, _)| !path.starts_with("wasi_cli_") && !path.ends_with("wit_exports.go"));
-    for handler in Handler::ALL {
+    for handler in Handler::ALL.into_iter().chain([Handler::Request]) {
         let name = export_world(handler);
         let folder = name.replace("export-", "exports/");
-        // The interfaces that the world uses are those of the imports.
-        let exports = world(&name)?.into_iter().filter(|(path, _)| path.ends_with("wit_exports.go"));
-        files.extend(exports.map(|(_, text)| (format!("{folder}/wit_exports.go"), text)));
+        // The other interfaces that the world uses are those of the imports.
+        for (path, text) in world(&name)? {
+            if path.ends_with("wit_exports.go") {
+                files.push((format!("{folder}/wit_exports.go"), text));
+            } else if path == RESPONSE_TYPES {
+                files.push((path, text));
+            }
+        }
     }
     files.sort();
     Ok(Generated { folder: "sdk-go/internal/bind", files })
@@ -64,7 +72,8 @@ fn world(name: &str) -> Result<Vec<(String, String)>, BuildError> {
         if path.ends_with(".go") {
             let patched =
                 go_patch::patch(&text).map_err(|e| BuildError::Wit(format!("Go bindings, {path}: {e}")))?;
-            let code = patched.lines().skip(1).map(|l| format!("{l}\n")).collect::<String>();
+            // The generator's header lists all WIT packages, in an order that any change of the WIT can alter.
+            let code: String = patched.split_inclusive('\n').skip_while(|l| l.starts_with("//")).collect();
             text = gofmt(&format!("{HEADER}\n{code}"))?;
             if path.starts_with("numax_runtime_") {
                 let files = go_split::split(&text)

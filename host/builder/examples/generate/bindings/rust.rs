@@ -10,7 +10,7 @@ use wit_bindgen_core::{Files, WorldGenerator as _, wit_parser::WorldItem};
 use wit_bindgen_rust::{Opts, WithOption};
 
 /// The handlers that the SDK has a macro for. A command has an ordinary `main` and needs none.
-const EXPORTS: [Handler; 7] = [
+const EXPORTS: [Handler; 8] = [
     Handler::Lifecycle,
     Handler::Tick,
     Handler::Change,
@@ -18,6 +18,7 @@ const EXPORTS: [Handler; 7] = [
     Handler::Peer,
     Handler::Message,
     Handler::Http,
+    Handler::Request,
 ];
 
 /// The generated part of `sdk-rust`.
