@@ -114,6 +114,22 @@ pub(crate) mod peer {
     });
 }
 
+/// `request-handler`.
+pub(crate) mod request {
+    wasmtime::component::bindgen!({
+        path: "../../wit",
+        world: "numax:runtime/with-request",
+        exports: { default: async },
+        require_store_data_send: true,
+        with: {
+            "wasi:http": wasmtime_wasi_http::p2::bindings::http,
+            "wasi:io": wasmtime_wasi::p2::bindings::io,
+            "wasi:clocks": wasmtime_wasi::p2::bindings::clocks,
+        },
+    });
+    pub use exports::numax::runtime::request_handler::Response as ReturnedResponse;
+}
+
 /// `wasi:cli/run` and `wasi:http/incoming-handler`, as wasmtime generates them.
 pub(crate) use wasmtime_wasi::p2::bindings::CommandPre;
 pub(crate) use wasmtime_wasi_http::p2::bindings::ProxyPre;

@@ -6,6 +6,7 @@
 use super::wrap::wrap_sync;
 use crate::instance::Data;
 use crate::outbound::HEADERS;
+use http::HeaderName;
 use std::collections::hash_map::Entry;
 use wasmtime::Result;
 use wasmtime::component::{Linker, Resource};
@@ -24,6 +25,8 @@ pub(super) const WORD: usize = 1 << 10;
 
 /// The warning for a body that is not what its headers announce.
 pub(crate) const WRONG_LENGTH: &str = "the response was aborted because its body does not match its content-length; send the exact number of bytes, or omit the header";
+
+static IGNORED: [HeaderName; 9] = DEFAULT_FORBIDDEN_HEADERS;
 
 const TYPES: &str = "wasi:http/types";
 
@@ -66,8 +69,12 @@ pub(crate) fn counted<T: 'static>(data: &mut Data, fields: Resource<T>) -> Resul
 /// values it has.
 pub(super) fn check_size(data: &Data, fields: u32) -> Result<()> {
     let set = data.table.get(&Fields::new_borrow(fields))?;
-    wasmtime::ensure!(set.len() <= ENTRIES, "a message has more than {ENTRIES} headers");
-    let bytes: usize = set.iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
+    check_map_size(set.len(), set.iter().map(|(name, value)| name.as_str().len() + value.len()).sum())
+}
+
+/// The same for the number of headers, and the bytes of their names and values.
+pub(crate) fn check_map_size(entries: usize, bytes: usize) -> Result<()> {
+    wasmtime::ensure!(entries <= ENTRIES, "a message has more than {ENTRIES} headers");
     wasmtime::ensure!(bytes <= HEADERS, "the headers of a message have more than {HEADERS} bytes");
     Ok(())
 }
@@ -86,8 +93,12 @@ fn added(
 /// Whether a header is `host` or hop-by-hop. The node sets those itself, and ignores a guest's. wasi:http would return an error,
 /// but HTTP libraries set them routinely.
 pub(super) fn is_ignored(name: &str) -> bool {
-    static IGNORED: [http::HeaderName; 9] = DEFAULT_FORBIDDEN_HEADERS;
     IGNORED.iter().any(|ignored| ignored.as_str().eq_ignore_ascii_case(name))
+}
+
+/// The same for a parsed name.
+pub(crate) fn is_hop_by_hop(name: &HeaderName) -> bool {
+    IGNORED.contains(name)
 }
 
 fn sets(l: &mut Linker<Data>) -> Result<()> {

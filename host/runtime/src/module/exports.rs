@@ -1,7 +1,9 @@
 //! The exports that numax calls: each optional, each with bindings of its own.
 
 use super::ModuleKind;
-use crate::api::bindings::{CommandPre, ProxyPre, change, lifecycle, message, peer, remote_op, tick};
+use crate::api::bindings::{
+    CommandPre, ProxyPre, change, lifecycle, message, peer, remote_op, request, tick,
+};
 use crate::compat::keyvalue::WatcherIndices;
 use crate::instance::Data;
 use crate::legacy::Program;
@@ -34,8 +36,8 @@ pub(crate) struct Exports {
 
 /// What answers requests.
 pub(crate) enum Http {
-    /// WASI 0.2.
-    Proxy(ProxyPre<Data>),
+    /// WASI 0.2, and perhaps `request-handler` beside it.
+    Proxy(ProxyPre<Data>, Option<request::WithRequestIndices>),
     #[cfg(feature = "wasi-03")]
     Service(wasmtime_wasi_http::p3::bindings::ServicePre<Data>),
 }
@@ -48,7 +50,9 @@ impl Http {
             let service = || wasmtime_wasi_http::p3::bindings::ServicePre::new(pre.clone());
             return Ok(optional(name, service)?.map(Http::Service));
         }
-        optional(Handler::Http.among(names), || ProxyPre::new(pre.clone()).map(Http::Proxy))
+        let one_call = optional(Handler::Request.among(names), || request::WithRequestIndices::new(pre))?;
+        let proxy = optional(Handler::Http.among(names), || ProxyPre::new(pre.clone()))?;
+        Ok(proxy.map(|proxy| Http::Proxy(proxy, one_call)))
     }
 }
 

@@ -5,6 +5,7 @@
 //! no instance, so a forged name costs little but its connection.
 
 use crate::backend::Backend;
+use bytes::Bytes;
 use http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_EXPOSE_HEADERS,
     ACCESS_CONTROL_REQUEST_HEADERS, COOKIE, SET_COOKIE,
@@ -13,10 +14,15 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use numax_crdt::{Dot, Origin};
 use numax_http::headers::list;
+use std::fmt::Write as _;
 use std::time::Duration;
 
 /// Of the header and of the cookie.
 const NAME: &str = "numax-batch";
+static HEADER: HeaderName = HeaderName::from_static(NAME);
+
+/// The end of the cookie.
+const ATTRIBUTES: &str = "; Path=/; HttpOnly; SameSite=Lax";
 
 /// How long a request waits. A node that is cut off then answers with what it has.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -26,10 +32,19 @@ const PAUSE: Duration = Duration::from_millis(32);
 
 /// Names a batch in an answer. After a minute it is on every node that can be reached.
 pub(super) fn name(headers: &mut HeaderMap, Dot { origin, seq }: Dot) {
-    let name = format!("{}.{:x}.{seq}", origin.node, origin.start);
-    set_cookie(headers, &name, 60);
-    if let Ok(name) = HeaderValue::try_from(name) {
-        headers.insert(NAME, name);
+    // Every write comes here, so both headers share one buffer, and the node's id is not formatted byte by byte.
+    let mut cookie = String::with_capacity(160);
+    cookie.extend([NAME, "="]);
+    let digits = origin.node.0.into_iter().flat_map(|byte| [byte >> 4, byte & 15]);
+    cookie.extend(digits.filter_map(|digit| char::from_digit(digit.into(), 16)));
+    let _ = write!(cookie, ".{:x}.{seq}", origin.start);
+    let name = NAME.len() + 1..cookie.len();
+    cookie.extend(["; Max-Age=60", ATTRIBUTES]);
+    let cookie = Bytes::from(cookie);
+    let values = [cookie.slice(name), cookie].map(HeaderValue::from_maybe_shared);
+    if let [Ok(name), Ok(cookie)] = values {
+        headers.append(SET_COOKIE, cookie);
+        headers.insert(&HEADER, name);
     }
     add_to_cors_list(headers, ACCESS_CONTROL_EXPOSE_HEADERS);
 }
@@ -62,14 +77,8 @@ fn is_listed(headers: &HeaderMap, field: &HeaderName) -> bool {
 
 /// Takes the cookie of a batch that did not come, so that its browser does not wait with every request.
 pub(super) fn forget(headers: &mut HeaderMap) {
-    if !headers.contains_key(NAME) {
-        set_cookie(headers, "", 0);
-    }
-}
-
-fn set_cookie(headers: &mut HeaderMap, value: &str, seconds: u32) {
-    if let Ok(cookie) =
-        format!("{NAME}={value}; Max-Age={seconds}; Path=/; HttpOnly; SameSite=Lax").try_into()
+    if !headers.contains_key(&HEADER)
+        && let Ok(cookie) = format!("{NAME}=; Max-Age=0{ATTRIBUTES}").try_into()
     {
         headers.append(SET_COOKIE, cookie);
     }
@@ -77,7 +86,7 @@ fn set_cookie(headers: &mut HeaderMap, value: &str, seconds: u32) {
 
 /// The batch that a request names, if it does.
 pub(super) fn named(headers: &HeaderMap) -> Option<Dot> {
-    let name = headers.get(NAME).map(HeaderValue::as_bytes).or_else(|| {
+    let name = headers.get(&HEADER).map(HeaderValue::as_bytes).or_else(|| {
         let mut cookies =
             headers.get_all(COOKIE).iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
         cookies.find_map(|cookie| cookie.trim_ascii().strip_prefix(NAME.as_bytes())?.strip_prefix(b"="))
@@ -108,6 +117,16 @@ pub(super) async fn arrives(backend: &dyn Backend, batch: Dot) -> bool {
 mod tests {
     use super::*;
     use numax_crdt::NodeId;
+
+    #[test]
+    fn the_header_and_the_cookie_name_the_batch() {
+        let node = NodeId(std::array::from_fn(|at| u8::try_from(at * 7).unwrap()));
+        let (batch, mut headers) = (Dot { origin: Origin { node, start: 0xab }, seq: 12 }, HeaderMap::new());
+        name(&mut headers, batch);
+        let cookie = format!("numax-batch={node}.ab.12; Max-Age=60; Path=/; HttpOnly; SameSite=Lax");
+        assert_eq!([&headers[NAME], &headers[SET_COOKIE]], [&format!("{node}.ab.12"), &cookie]);
+        assert_eq!(named(&headers), Some(batch));
+    }
 
     #[tokio::test]
     async fn a_request_does_not_wait_long_for_a_node_that_catches_up() {

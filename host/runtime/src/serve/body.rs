@@ -39,11 +39,32 @@ pub(super) async fn guest_timeout(time: Duration, body: Option<UploadProgress>) 
     }
 }
 
+/// What [`buffer_start`] knows of a body. An empty body needs no mark, which saves most requests an allocation.
+#[derive(Clone)]
+enum Arrival {
+    /// All of it, without trailers.
+    Complete(Bytes),
+    /// `http.first_body` is 0, so even an empty body counts as a stream.
+    Unbuffered,
+}
+
+/// The body of a request, if all of it has arrived.
+pub(super) fn complete_body(request: &Request<WasiBody>) -> Option<Bytes> {
+    match request.extensions().get() {
+        Some(Arrival::Complete(body)) => Some(body.clone()),
+        Some(Arrival::Unbuffered) => None,
+        None => request.body().is_end_stream().then(Bytes::new),
+    }
+}
+
 /// Waits until `length` bytes of the body, or all of it, have arrived.
 pub(super) async fn buffer_start(
-    request: Request<RequestBody>,
+    mut request: Request<RequestBody>,
     length: usize,
 ) -> Result<Request<WasiBody>, BodyError> {
+    if length == 0 {
+        request.extensions_mut().insert(Arrival::Unbuffered);
+    }
     if request.body().is_end_stream() {
         return Ok(request.map(|_| WasiBody::default()));
     }
@@ -63,8 +84,12 @@ pub(super) async fn buffer_start(
         _ => Holding::of(usize::MAX),
     };
     head.extensions.insert(footprint);
+    let first = first.freeze();
+    if rest.is_none() && trailers.is_none() {
+        head.extensions.insert(Arrival::Complete(first.clone()));
+    }
     let rest = rest.map(|rest| (rest, head.extensions.get_or_insert_default::<UploadProgress>().clone()));
-    let first = (!first.is_empty()).then(|| Frame::data(first.freeze()));
+    let first = (!first.is_empty()).then(|| Frame::data(first));
     Ok(Request::from_parts(head, Buffered { first, trailers, rest, holding }.boxed_unsync()))
 }
 

@@ -14,7 +14,8 @@ pub struct HttpConfig {
     /// Bytes of a request body. A longer body gets 413, or a read error if the guest has already started. A policy can
     /// replace this limit for some of its paths.
     pub max_body: usize,
-    /// Bytes of a request body that must arrive before the request is admitted. 0 starts the guest at once.
+    /// Bytes of a request body that must arrive before the request is admitted. A shorter body can go to
+    /// `request-handler`. 0 starts the guest at once, always through `wasi:http`.
     pub first_body: usize,
     /// Bytes of a request line and its headers; at least 8 KiB.
     pub max_head: usize,

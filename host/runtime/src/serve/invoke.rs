@@ -229,6 +229,9 @@ async fn revoked(pool: &InstancePool, drain: Duration) -> RunError {
 
 /// With `Content-Length: 0` the headers complete the response, so they wait until the guest has finished the body.
 async fn wait_for_empty_body(body: &mut WasiBody, gate: &Gate, limit: Duration) -> Result<(), RunError> {
+    if body.is_end_stream() {
+        return Ok(());
+    }
     match timeout(limit, body.frame()).await {
         Ok(Some(Err(_))) if gate.failed() => Err(RunError::Commit("the log failed".to_owned())),
         Ok(Some(Err(_))) => Err(match gate.unconfirmed() {

@@ -111,7 +111,9 @@ impl Routes {
             let (withdrawn, replaced) =
                 (CancellationToken::new(), before.map(|before| before.replace_with(module)));
             let pool = |_| {
-                InstancePool::new(self.runtime.clone(), module.clone(), withdrawn.clone(), readers.clone())
+                // Each request locks its pool's token, so the workers do not share one.
+                let withdrawn = withdrawn.child_token();
+                InstancePool::new(self.runtime.clone(), module.clone(), withdrawn, readers.clone())
             };
             let (pools, (replaced, ended)) =
                 ((0..self.workers).map(pool).collect(), replaced.unwrap_or_default());

@@ -1,5 +1,6 @@
 //! Creates the instances that serve requests, and keeps those that may be reused.
 
+mod one_call;
 mod proxy;
 #[cfg(feature = "wasi-03")]
 mod service;
@@ -7,6 +8,7 @@ mod service;
 use super::blobs::{Conditions, Download};
 use super::failure::with_stderr;
 use super::kept::Kept;
+use crate::api::bindings::request::WithRequest;
 use crate::error::RunError;
 use crate::gate::{Gate, Tag};
 use crate::instance::Data;
@@ -19,7 +21,9 @@ use numax_http::files::Readers;
 use numax_http::headers::join_cookies;
 use numax_limits::{Account, IdleInstances, metered};
 use numax_traces::Span;
+use one_call::Arguments;
 use std::collections::VecDeque;
+use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
@@ -67,8 +71,8 @@ struct Instance {
 }
 
 enum Handler {
-    /// WASI 0.2.
-    Proxy(Proxy),
+    /// WASI 0.2, and perhaps `request-handler` beside it.
+    Proxy(Proxy, Option<WithRequest>),
     #[cfg(feature = "wasi-03")]
     Service(Arc<wasmtime_wasi_http::p3::bindings::Service>),
 }
@@ -127,8 +131,7 @@ impl InstancePool {
         begin_call(&mut instance.slot.store)?;
         let (meter, body) = (instance.slot.store.data().cpu.clone(), request.extensions_mut().remove());
         let guest = Span::child("guest");
-        let result =
-            guest.wrap(metered(&meter, Box::pin(instance.call(request, client, head, timeout)))).await;
+        let result = guest.wrap(metered(&meter, pin!(instance.call(request, client, head, timeout)))).await;
         guest.end(&result);
         let data = instance.slot.store.data_mut();
         let was_unavailable = data.session.take_unavailable();
@@ -174,7 +177,11 @@ impl InstancePool {
         let meter = slot.store.data().cpu.clone();
         let instantiate = async {
             let handler = match http {
-                Http::Proxy(pre) => Handler::Proxy(pre.instantiate_async(&mut slot.store).await?),
+                Http::Proxy(pre, one_call) => {
+                    let instance = pre.instance_pre().instantiate_async(&mut slot.store).await?;
+                    let one_call = one_call.as_ref().map(|it| it.load(&mut slot.store, &instance));
+                    Handler::Proxy(Proxy::new(&mut slot.store, &instance)?, one_call.transpose()?)
+                }
                 #[cfg(feature = "wasi-03")]
                 Http::Service(pre) => {
                     Handler::Service(Arc::new(pre.instantiate_async(&mut slot.store).await?))
@@ -217,7 +224,11 @@ impl Instance {
         let store = &mut self.slot.store;
         let respond = begin_request(store.data_mut(), &request, client, head);
         let has_succeeded = match &self.handler {
-            Handler::Proxy(handler) => proxy::call(store, handler, request, client, respond).await?,
+            Handler::Proxy(_, Some(handler)) if let Some(arguments) = Arguments::of(&request, client) => {
+                let method = request.into_parts().0.method;
+                one_call::call(store, handler, method.as_str(), arguments, respond).await?
+            }
+            Handler::Proxy(handler, _) => proxy::call(store, handler, request, client, respond).await?,
             #[cfg(feature = "wasi-03")]
             Handler::Service(handler) => {
                 // Boxed, so that requests of WASI 0.2 do not carry this future.

@@ -8,8 +8,9 @@ use numax_http::Client;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use wasmtime::Store;
+use wasmtime::component::Resource;
 use wasmtime_wasi_http::p2::bindings::Proxy;
-use wasmtime_wasi_http::p2::bindings::http::types::Scheme;
+use wasmtime_wasi_http::p2::bindings::http::types::{ResponseOutparam, Scheme};
 use wasmtime_wasi_http::{WasiBody, WasiHttpView};
 
 /// Runs the guest until it returns. Returns whether it has responded, and not with 500.
@@ -25,14 +26,23 @@ pub(super) async fn call(
     let request = data.http().new_incoming_request(scheme, request)?;
     // A reused instance could keep every request, so the headers count as its memory.
     let request = counted(data, request)?;
+    let (out, has_succeeded) = response_outparam(data, respond)?;
+    proxy.wasi_http_incoming_handler().call_handle(store, request, out).await?;
+    Ok(has_succeeded.load(Relaxed))
+}
+
+/// The handle through which a guest responds, and a flag that is set once it has responded, and not with 500.
+pub(super) fn response_outparam(
+    data: &mut Data,
+    respond: impl FnOnce(GuestResponse) + Send + Sync + 'static,
+) -> wasmtime::Result<(Resource<ResponseOutparam>, Arc<AtomicBool>)> {
     let has_succeeded = Arc::new(AtomicBool::new(false));
     let outcome = has_succeeded.clone();
-    // The callback runs inside `response-outparam.set`, after its commit.
+    // The callback runs after the commit of the turn before the response.
     let out = data.http().new_response_outparam_from_callback(move |response| {
         let is_good = response.as_ref().is_ok_and(|it| it.status() != StatusCode::INTERNAL_SERVER_ERROR);
         outcome.store(is_good, Relaxed);
         respond(response.map_err(|code| code.to_string()));
     })?;
-    proxy.wasi_http_incoming_handler().call_handle(store, request, out).await?;
-    Ok(has_succeeded.load(Relaxed))
+    Ok((out, has_succeeded))
 }
