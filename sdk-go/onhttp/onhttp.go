@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	_ "numax.dev/sdk/internal/bind/exports/http"
+	_ "numax.dev/sdk/internal/bind/exports/request"
 	"numax.dev/sdk/internal/bind/numax_runtime_turn"
 	"numax.dev/sdk/internal/call"
 	"numax.dev/sdk/internal/guest"

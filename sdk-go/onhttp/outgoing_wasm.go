@@ -6,8 +6,10 @@ import (
 	"os"
 	"unicode/utf8"
 
+	"numax.dev/sdk/internal/bind/numax_runtime_request_handler"
 	"numax.dev/sdk/internal/bind/wasi_http_types"
 	"numax.dev/sdk/internal/bodies"
+	"numax.dev/sdk/internal/headers"
 	"numax.dev/sdk/internal/wit/types"
 )
 
@@ -35,4 +37,20 @@ func (o *outgoing) Head(status int, header http.Header) {
 	o.Writer = bodies.NewWriter(response.Body())
 	answer := types.Ok[*wasi_http_types.OutgoingResponse, wasi_http_types.ErrorCode](response)
 	wasi_http_types.ResponseOutparamSet(o.param, answer) // takes both
+}
+
+// returned is an answer that the export returns if it is whole. Any other goes through the outparam.
+type returned struct {
+	outgoing
+	response types.Option[numax_runtime_request_handler.Response]
+}
+
+// Whole leaves an unusual status or header to Head, which reports what the host refuses.
+func (r *returned) Whole(status int, header http.Header, body []byte) bool {
+	lines, ok := headers.Format(header)
+	if !ok || status > 599 {
+		return false
+	}
+	r.response = types.Some(numax_runtime_request_handler.Response{Status: uint16(status), Headers: lines, Body: body, Unused: r.param})
+	return true
 }

@@ -15,27 +15,21 @@ var methods = [...]string{"GET", "HEAD", "POST", "PUT", "DELETE", "CONNECT", "OP
 // smallRequest is read before the handler runs: reading it there would end the handler's turn.
 const smallRequest = 1 << 20
 
-// receive is the request as net/http's server would make it. The body is never nil.
-func receive(in *wasi_http_types.IncomingRequest) (*http.Request, *bodies.Reader, error) {
-	body := bodies.NewReader(in.Consume())
-	method := in.Method()
-	name := ""
-	if t := int(method.Tag()); t < len(methods) {
-		name = methods[t]
+// receive reads a request of wasi:http.
+func receive(request *http.Request, in *wasi_http_types.IncomingRequest, body *bodies.Reader) error {
+	if method := in.Method(); int(method.Tag()) < len(methods) {
+		request.Method = methods[method.Tag()]
 	} else {
-		name = method.Other()
+		request.Method = method.Other()
 	}
-	target := in.PathWithQuery().SomeOr("/")
-	address, err := url.ParseRequestURI(target)
-	if err != nil {
-		return nil, body, err
-	}
+	request.RequestURI = in.PathWithQuery().SomeOr("/")
 	if err := body.Fill(smallRequest); err != nil {
-		return nil, body, err
+		return err
 	}
-	request := &http.Request{
-		Method: name, URL: address, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: http.Header{}, Body: body,
+	if !body.IsEmpty() {
+		request.Body = body
 	}
+	request.Header = http.Header{}
 	fields := in.Headers()
 	for _, field := range fields.Entries() {
 		request.Header.Add(field.F0, string(field.F1))
@@ -43,12 +37,19 @@ func receive(in *wasi_http_types.IncomingRequest) (*http.Request, *bodies.Reader
 	fields.Drop()
 	request.Host = in.Authority().SomeOr(request.Header.Get("Host"))
 	request.Header.Del("Host")
-	request.RequestURI = target
-	request.ContentLength = -1
-	if body.IsEmpty() {
-		request.ContentLength, request.Body = 0, http.NoBody
+	return complete(request)
+}
+
+// complete derives the other fields from RequestURI, Header and Body, as net/http's server would. Body is nil if it is empty.
+func complete(request *http.Request) (err error) {
+	request.Proto, request.ProtoMajor, request.ProtoMinor = "HTTP/1.1", 1, 1
+	if request.Body == nil {
+		request.Body = http.NoBody
 	} else if n, err := strconv.ParseInt(request.Header.Get("Content-Length"), 10, 64); err == nil && n >= 0 {
 		request.ContentLength = n
+	} else {
+		request.ContentLength = -1
 	}
-	return request, body, nil
+	request.URL, err = url.ParseRequestURI(request.RequestURI)
+	return err
 }

@@ -2,6 +2,7 @@
 
 use crate::wit::{Wit, internal};
 use crate::{BuildError, prerelease};
+use numax_policy::Handler;
 use std::path::Path;
 use wasi_preview1_component_adapter_provider::WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER;
 use wasmparser::{Parser, Payload};
@@ -19,6 +20,10 @@ pub fn encode_reactor(core: &[u8], shown: &Path) -> Result<Vec<u8>, BuildError> 
         if prerelease::is_go_module(core) { prerelease::resolve()? } else { Wit.resolve()? };
     let everything = resolve.select_world(&[package], Some("everything")).map_err(internal)?;
     let mut exports = resolve.worlds[everything].exports.clone();
+    // `everything` leaves this handler out, and the pre-release does not have it.
+    if let Some(&world) = resolve.packages[package].worlds.get(Handler::Request.world()) {
+        exports.extend(resolve.worlds[world].exports.clone());
+    }
     exports.retain(|key, _| {
         let prefix = format!("{}#", resolve.name_world_key(key));
         names.iter().any(|n| n.starts_with(&prefix))

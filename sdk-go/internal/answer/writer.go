@@ -4,6 +4,7 @@ package answer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -33,6 +34,15 @@ type Sink interface {
 	// Finish ends the body; not complete breaks it off, so that the client sees it is.
 	Finish(complete bool)
 }
+
+// WholeSink is a Sink that can take a complete answer in one call.
+type WholeSink interface {
+	// Whole replaces all calls of the Sink, unless it returns false.
+	Whole(status int, header http.Header, body []byte) bool
+}
+
+// errFinished is the result of a write after the handler has returned.
+var errFinished = errors.New("http: write after the handler has returned")
 
 // writer is a http.ResponseWriter on a sink.
 type writer struct {
@@ -83,7 +93,7 @@ func (w *writer) Write(p []byte) (int, error) {
 	if !w.sent && len(w.small) < sniffed {
 		w.small, rest = append(w.small, p[:sniffed]...), p[sniffed:]
 	}
-	w.send(false)
+	w.send()
 	if w.failure == nil && !w.isHead {
 		w.failure = w.to.Write(rest)
 	}
@@ -99,38 +109,63 @@ func (w *writer) Flush() { _ = w.FlushError() }
 // FlushError is Flush for http.ResponseController.
 func (w *writer) FlushError() error {
 	w.WriteHeader(http.StatusOK)
-	w.send(false)
+	w.send()
 	if w.failure == nil {
 		w.failure = w.to.Flush()
 	}
 	return w.failure
 }
 
-// send sends the head and what was held back; whole says that this is all there will be.
-func (w *writer) send(whole bool) {
-	if w.sent {
-		return
+// send sends the head and what was held back, unless it has been sent.
+func (w *writer) send() {
+	if !w.sent {
+		w.stream(w.seal(false))
 	}
-	w.sent = true
-	if len(w.small) > 0 && w.header.Get("Content-Type") == "" && w.header.Get("Content-Encoding") == "" {
-		w.header.Set("Content-Type", http.DetectContentType(w.small))
+}
+
+// seal completes the header, and returns the part of the body that was held back. whole says that no more will follow.
+func (w *writer) seal(whole bool) []byte {
+	body := w.small
+	w.sent, w.small = true, nil
+	if len(body) > 0 && w.lacks("Content-Type") && w.lacks("Content-Encoding") {
+		w.header["Content-Type"] = []string{http.DetectContentType(body)}
 	}
 	// An answer to HEAD that wrote nothing may have any length.
-	known := whole && bodyAllowed(w.status) && !(w.isHead && len(w.small) == 0)
-	if known && w.header.Get("Content-Length") == "" {
-		w.header.Set("Content-Length", strconv.Itoa(len(w.small)))
+	known := whole && bodyAllowed(w.status) && !(w.isHead && len(body) == 0)
+	if known && w.lacks("Content-Length") {
+		w.header["Content-Length"] = []string{strconv.Itoa(len(body))}
 	}
+	if w.isHead {
+		return nil
+	}
+	return body
+}
+
+// lacks reports whether a header is missing or empty. The name is canonical.
+func (w *writer) lacks(name string) bool {
+	values := w.header[name]
+	return len(values) == 0 || values[0] == ""
+}
+
+func (w *writer) stream(body []byte) {
 	w.to.Head(w.status, w.header)
-	if len(w.small) > 0 && !w.isHead {
-		w.failure = w.to.Write(w.small)
+	if len(body) > 0 {
+		w.failure = w.to.Write(body)
 	}
-	w.small = nil
 }
 
 func (w *writer) close(complete bool) {
 	w.WriteHeader(http.StatusOK)
-	w.send(complete)
+	if !w.sent {
+		body := w.seal(complete)
+		if to, is := w.to.(WholeSink); is && complete && to.Whole(w.status, w.header, body) {
+			w.failure = errFinished
+			return
+		}
+		w.stream(body)
+	}
 	w.to.Finish(complete && w.failure == nil)
+	w.failure = errFinished
 }
 
 func bodyAllowed(status int) bool {

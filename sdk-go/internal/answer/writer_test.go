@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -165,5 +166,62 @@ func TestTheContextEndsWithTheHandler(t *testing.T) {
 	answer("GET", &memory{}, func(_ http.ResponseWriter, r *http.Request) { request, during = r, r.Context().Err() })
 	if after := request.Context().Err(); during != nil || after == nil {
 		t.Fatal(during, after)
+	}
+}
+
+// atOnce is a sink that also takes whole answers, unless it refuses them.
+type atOnce struct {
+	memory
+	refuses bool
+	taken   bool
+}
+
+func (a *atOnce) Whole(status int, header http.Header, body []byte) bool {
+	if a.taken = !a.refuses; a.taken {
+		a.Head(status, header)
+		a.body.Write(body)
+		a.complete = true
+	}
+	return a.taken
+}
+
+func TestOnlyACompleteSmallAnswerIsTakenWhole(t *testing.T) {
+	write := func(size int) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) { w.Write(make([]byte, size)) }
+	}
+	for name, c := range map[string]struct {
+		handler http.HandlerFunc
+		whole   bool
+	}{
+		"empty":   {write(0), true},
+		"small":   {write(smallBody), true},
+		"panic":   {func(http.ResponseWriter, *http.Request) { panic("boom") }, true},
+		"large":   {write(smallBody + 1), false},
+		"flushed": {func(w http.ResponseWriter, _ *http.Request) { w.(http.Flusher).Flush() }, false},
+		"aborted": {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, false},
+	} {
+		for _, method := range []string{"GET", "HEAD"} {
+			want := answer(method, &memory{}, c.handler)
+			for _, got := range []*atOnce{{}, {refuses: true}} {
+				Serve(c.handler, httptest.NewRequest(method, "/", nil), got)
+				if got.taken != (c.whole && !got.refuses) || got.finished == got.taken {
+					t.Errorf("%s %s: taken %v, finished %v", method, name, got.taken, got.finished)
+				}
+				if got.status != want.status || !reflect.DeepEqual(got.header, want.header) ||
+					got.body.String() != want.body.String() || got.complete != want.complete {
+					t.Errorf("%s %s: got %d %v, want %d %v", method, name, got.status, got.header, want.status, want.header)
+				}
+			}
+		}
+	}
+}
+
+func TestAWriteAfterTheHandlerFails(t *testing.T) {
+	for _, to := range []Sink{&memory{}, &atOnce{}} {
+		var kept http.ResponseWriter
+		Serve(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { kept = w }), &http.Request{}, to)
+		if _, err := io.WriteString(kept, "late"); err != errFinished {
+			t.Error(err)
+		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"numax.dev/sdk/internal/bind/numax_runtime_changes"
 	"numax.dev/sdk/internal/bind/numax_runtime_cluster"
 	"numax.dev/sdk/internal/bind/numax_runtime_messaging"
+	"numax.dev/sdk/internal/bind/numax_runtime_request_handler"
 	"numax.dev/sdk/internal/bind/wasi_http_types"
 	"numax.dev/sdk/internal/wit/types"
 )
@@ -75,4 +76,13 @@ var Serve func(*wasi_http_types.IncomingRequest, *wasi_http_types.ResponseOutpar
 func Handle(request *wasi_http_types.IncomingRequest, out *wasi_http_types.ResponseOutparam) {
 	start()
 	Serve(request, out)
+}
+
+// ServeWhole answers a request that comes in one call; onhttp sets it.
+var ServeWhole func(method, url string, headers, body []byte, out *wasi_http_types.ResponseOutparam) types.Option[numax_runtime_request_handler.Response]
+
+// Respond answers a request that comes in one call.
+func Respond(method, url string, headers, body []byte, out *wasi_http_types.ResponseOutparam) types.Option[numax_runtime_request_handler.Response] {
+	start()
+	return ServeWhole(method, url, headers, body, out)
 }
