@@ -1,52 +1,27 @@
-//! Frees the bytes that a Python guest streams to the host.
+//! Frees the bytes that a Python guest passes to the host.
 //!
-//! componentize-py 0.25.1 copies each `bytes` argument of a host call, and never frees the copy. An upload or a streamed response
-//! would therefore need as much memory as it has bytes. The linker routes those two calls through functions that free the copy.
+//! componentize-py 0.25.1 copies each `bytes` argument or result, and never frees the copy. An instance would therefore grow by
+//! every value that it stores and every response that it sends. The linker routes the copying through a function that adds the copy
+//! to the allocations which are freed after the call.
 //! Check this before an upgrade: if componentize-py frees the copy itself, it would be freed twice.
 
-use super::library::Library;
-use super::{Result, unknown};
-use wasm_encoder::{BlockType, Function};
-use wasmparser::TypeRef;
+use wasm_encoder::{BlockType, Function, MemArg, ValType};
 
-/// The interfaces and names of the functions. Only the bindings import the first one.
-const LEAKING: [(&str, &str); 2] =
-    [("numax:runtime/blobs@", "append"), ("wasi:io/streams@", "[method]output-stream.write")];
+/// `(call, type, result) -> length`. It stores the address of the copy at `result`, or 0 if the list is not of bytes.
+pub(super) const POP_LIST: &str = "wit_dylib_pop_list";
 
-/// The parameters of both: a handle, the address and the length of the bytes, and the address for the result.
-const PARAMETERS: u32 = 4;
-const ADDRESS: u32 = 1;
-const LENGTH: u32 = 2;
+/// `(call, address, size, alignment, after_call)`
+pub(super) const DEALLOCATE: &str = "wit_dylib_dealloc_bytes";
 
-/// The function index and the type index of each leaking import. Only the bindings have any: the C library also writes to
-/// streams, but owns its bytes.
-pub(super) fn imports(library: &Library<'_>) -> Result<Vec<(usize, u32)>> {
-    let find = |(interface, name): (&str, &str)| {
-        let functions = library.imports.iter().filter_map(|import| match import.ty {
-            TypeRef::Func(ty) => Some((import, ty)),
-            _ => None,
-        });
-        let found =
-            functions.enumerate().find(|(_, (it, _))| it.module.starts_with(interface) && it.name == name);
-        let (index, (_, ty)) = found?;
-        let signature = library.types.get(ty as usize)?;
-        (signature.params().len() == PARAMETERS as usize && signature.results().is_empty())
-            .then_some((index, ty))
-    };
-    if find(LEAKING[0]).is_none() {
-        return Ok(Vec::new());
-    }
-    LEAKING.into_iter().map(|function| find(function).ok_or_else(|| unknown(function.1))).collect()
-}
-
-/// A function that calls `import`, and then `free` on its bytes.
-pub(super) fn wrapper(import: u32, free: u32) -> Function {
-    let mut function = Function::new([]);
+/// A replacement for [`POP_LIST`], given the indices of the two functions.
+pub(super) fn wrapper(pop_list: u32, deallocate: u32) -> Function {
+    let [call, ty, result, length, address] = [0, 1, 2, 3, 4];
+    let mut function = Function::new([(2, ValType::I32)]);
     let mut code = function.instructions();
-    for parameter in 0..PARAMETERS {
-        code.local_get(parameter);
-    }
-    code.call(import);
-    code.local_get(LENGTH).if_(BlockType::Empty).local_get(ADDRESS).call(free).end().end();
+    code.local_get(call).local_get(ty).local_get(result).call(pop_list).local_set(length);
+    code.local_get(result).i32_load(MemArg { offset: 0, align: 2, memory_index: 0 }).local_tee(address);
+    code.if_(BlockType::Empty);
+    code.local_get(call).local_get(address).local_get(length).i32_const(1).i32_const(1).call(deallocate);
+    code.end().local_get(length).end();
     function
 }

@@ -6,8 +6,8 @@ use super::{Result, leak, unknown};
 use std::collections::{BTreeMap, HashSet};
 use wasm_encoder::reencode::{Reencode, utils};
 use wasm_encoder::{
-    CodeSection, DataSection, ElementSection, EntityType, ExportSection, FunctionSection, GlobalSection,
-    ImportSection, Instruction, MemorySection, Module, TableSection, TypeSection,
+    CodeSection, DataSection, ElementSection, EntityType, ExportSection, Function, FunctionSection,
+    GlobalSection, ImportSection, Instruction, MemorySection, Module, TableSection, TypeSection,
 };
 use wasmparser::{Export, Operator, TypeRef};
 
@@ -23,8 +23,8 @@ pub(super) struct Merged<'a> {
     pub(super) imports: Vec<(Item<'a>, u32)>,
     /// What becomes of each global that a library defines.
     globals: Vec<Global>,
-    /// The index and the type of each import that gets a [`leak::wrapper`]. The wrappers follow all other functions.
-    wrapped: Vec<(u32, u32)>,
+    /// The linker's own functions, with their types. They follow all others.
+    added: Vec<(u32, Function)>,
 }
 
 /// The index spaces of a library in terms of the merged module.
@@ -53,11 +53,11 @@ impl<'a> Merged<'a> {
             indices: BTreeMap::new(),
             imports: Vec::new(),
             globals: Vec::new(),
-            wrapped: Vec::new(),
+            added: Vec::new(),
         };
         merged.find_imports(graph)?;
         merged.assign_indices(graph)?;
-        merged.wrap_leaking_imports()?;
+        merged.free_passed_bytes()?;
         merged.find_constants()?;
         Ok(merged)
     }
@@ -116,16 +116,31 @@ impl<'a> Merged<'a> {
         Ok(())
     }
 
-    fn wrap_leaking_imports(&mut self) -> Result<()> {
-        let first = self.imports.len() + self.libraries.values().map(|it| it.functions.len()).sum::<usize>();
+    /// The index and the type of the first exported function with this name.
+    fn function(&self, name: &'a str) -> Result<(u32, u32)> {
+        let (instance, export) = self.definition(self.find(name)?).ok_or_else(|| unknown(name))?;
+        let (library, indices) = (&self.libraries[&instance], &self.indices[&instance]);
+        let imported = indices.functions.len() - library.functions.len();
+        let own = (export.index as usize).checked_sub(imported).ok_or_else(|| unknown(name))?;
+        Ok((indices.functions[export.index as usize], indices.first_type + library.functions[own]))
+    }
+
+    /// Adds a function, which the libraries then import in place of `name`.
+    fn replace(&mut self, name: &'a str, body: Function) -> Result<()> {
+        let (old, ty) = self.function(name)?;
+        let defined = self.libraries.values().map(|it| it.functions.len()).sum::<usize>();
+        let new = (self.imports.len() + defined + self.added.len()) as u32;
         for (library, indices) in self.libraries.values().zip(self.indices.values_mut()) {
-            for (index, ty) in leak::imports(library)? {
-                let wrapper = (first + self.wrapped.len()) as u32;
-                let import = std::mem::replace(&mut indices.functions[index], wrapper);
-                self.wrapped.push((import, indices.first_type + ty));
-            }
+            let imported = indices.functions.len() - library.functions.len();
+            indices.functions[..imported].iter_mut().filter(|it| **it == old).for_each(|it| *it = new);
         }
-        if self.wrapped.is_empty() { Err(unknown("no bindings for files")) } else { Ok(()) }
+        self.added.push((ty, body));
+        Ok(())
+    }
+
+    fn free_passed_bytes(&mut self) -> Result<()> {
+        let (pop_list, deallocate) = (self.function(leak::POP_LIST)?.0, self.function(leak::DEALLOCATE)?.0);
+        self.replace(leak::POP_LIST, leak::wrapper(pop_list, deallocate))
     }
 
     /// Most globals hold the address of a symbol, and no code sets them.
@@ -193,11 +208,9 @@ impl<'a> Merged<'a> {
             library.elements.iter().try_for_each(|it| relocator.parse_element(&mut elements, it.clone()))?;
             library.data.iter().try_for_each(|it| relocator.parse_data(&mut data, it.clone()))?;
         }
-        let (libc, free) = self.definition(self.find("free")?).ok_or_else(|| unknown("free"))?;
-        let free = self.relocator(libc).function_index(free.index)?;
-        for &(import, ty) in &self.wrapped {
-            functions.function(ty);
-            code.function(&leak::wrapper(import, free));
+        for (ty, body) in &self.added {
+            functions.function(*ty);
+            code.function(body);
         }
         for (name, item) in exported {
             let (instance, export) = self.definition(*item).ok_or_else(|| unknown(name))?;
