@@ -69,7 +69,6 @@ def wsgi(app: Callable[..., Any], *, stream: bool = False) -> Callable[[Request]
             first = next(rest, b"")
             if isinstance(body, (list, tuple)) or not first or answer.headers.get("content-length") == [str(len(first))]:
                 answer.body = b"".join([first, *rest])
-                answer._close()
             else:
                 answer.body, is_sent = chain([first], rest), True
         except BaseException:

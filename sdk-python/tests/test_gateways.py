@@ -55,6 +55,22 @@ class Wsgi(unittest.TestCase):
         self.assertEqual(events, ["closed"])
         self.assertEqual(get(numax.wsgi(app))[0].text(), "written one")
 
+    def test_a_complete_body_is_closed_after_the_response(self):
+        events = []
+
+        class Body(list):
+            def close(self):
+                events.append("closed")
+
+        def app(environ, start_response):
+            start_response("200 OK", [])
+            return Body([b"tea"])
+
+        response = numax.wsgi(app)(numax.Request("GET", "/"))
+        self.assertEqual((response.body, events), (b"tea", []))
+        response._close()
+        self.assertEqual(events, ["closed"])
+
     def test_an_error_before_the_first_chunk_is_a_500(self):
         def app(environ, start_response):
             start_response("200 OK", [])
