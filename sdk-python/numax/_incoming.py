@@ -36,21 +36,26 @@ class IncomingHandler:
 def serve(handler: Callable[[Request], Any], request: Any, response_out: Any) -> None:
     chunks = _read(request)
     try:
-        response = sent = respond(handler, lambda: _Incoming(request, chunks))
-        try:
-            outgoing = _to_outgoing(sent)
-        except ValueError:
-            traceback.print_exc()
-            sent = Response("internal error\n", 500)
-            outgoing = _to_outgoing(sent)
-        _send(sent, outgoing, response_out)
-        try:
-            response._close()
-        except Exception:
-            _host.turn.rollback()
-            traceback.print_exc()
+        deliver(respond(handler, lambda: _Incoming(request, chunks)), response_out)
     finally:
         chunks.close()
+
+
+def deliver(response: Response, out: Any) -> None:
+    """Sends a response through `wasi:http`, which ends the turn. Then runs the work that the app does after it."""
+    sent = response
+    try:
+        outgoing = _to_outgoing(sent)
+    except ValueError:
+        traceback.print_exc()
+        sent = Response("internal error\n", 500)
+        outgoing = _to_outgoing(sent)
+    _send(sent, outgoing, out)
+    try:
+        response._close()
+    except Exception:
+        _host.turn.rollback()
+        traceback.print_exc()
 
 
 def _send(response: Response, outgoing: Any, out: Any) -> None:

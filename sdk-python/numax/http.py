@@ -51,13 +51,13 @@ def by_name(headers: Iterable[tuple[str, str]]) -> dict[str, list[str]]:
     return values
 
 
-def _lines(value: str | list[str]) -> list[str]:
+def header_lines(value: str | list[str]) -> list[str]:
     return value if isinstance(value, list) else value.lines if type(value) is Repeated else [value]
 
 
 def encode_headers(headers: Iterable[tuple[str, str | list[str]]]) -> list[tuple[str, bytes]]:
     """Header lines as the host takes them."""
-    return [(text(name, "the name of a header").lower(), str(line).encode("latin-1")) for name, value in headers for line in _lines(value)]
+    return [(text(name, "the name of a header").lower(), str(line).encode("latin-1")) for name, value in headers for line in header_lines(value)]
 
 
 class _Chunks:
@@ -207,7 +207,7 @@ class Response:
 
     def header_values(self, name: str) -> list[str]:
         """The values of all headers of this name, in order."""
-        return [line for key, value in self.headers.items() if key.lower() == name.lower() for line in _lines(value)]
+        return [line for key, value in self.headers.items() if key.lower() == name.lower() for line in header_lines(value)]
 
     def _close(self) -> None:
         """Lets a WSGI or ASGI app finish, once the response is sent or abandoned."""

@@ -45,7 +45,7 @@ class Interfaces(unittest.TestCase):
 
     def test_handlers_decide_the_exports(self) -> None:
         app = "".join(f"def {name}(*a): pass\n" for name in build.HANDLERS)
-        self.assertEqual(self.interfaces(app=app), ["incoming-handler", "lifecycle", "run"])
+        self.assertEqual(self.interfaces(app=app), ["incoming-handler", "lifecycle", "request-handler", "run"])
 
     def test_what_is_registered_is_exported(self) -> None:
         found = self.interfaces(app="from numax import every\nevery(1, print)\n")

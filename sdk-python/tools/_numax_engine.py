@@ -40,6 +40,7 @@ from numax._guest import archive, exchange, files, handles, imports, rehearsal, 
 from numax._handlers import ChangeHandler, Lifecycle, MessageHandler, PeerHandler, Run, TickHandler  # noqa: E402, F401
 from numax._ids import Ids  # noqa: E402
 from numax._incoming import IncomingHandler  # noqa: E402, F401
+from numax._one_call import RequestHandler  # noqa: E402, F401
 from numax._outgoing import send  # noqa: E402
 from numax.errors import Denied  # noqa: E402
 

@@ -234,6 +234,8 @@ def handlers(entry: Source, used: set[str]) -> set[str]:
             found.add(HANDLERS[node.name])
         elif isinstance(node, ast.Assign) and any(isinstance(name, ast.Name) and name.id == "http" for name in node.targets):
             found.add(HANDLERS["http"])  # `http = numax.wsgi(app)`
+    if HANDLERS["http"] in found:
+        found.add("request-handler")
     if not found:
         raise Wrong(
             f"{entry.shown} has nothing that numax calls. Write for example:\n"

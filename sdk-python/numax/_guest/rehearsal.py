@@ -1,4 +1,4 @@
-"""Runs the HTTP adapter against a mock host before the snapshot.
+"""Runs the HTTP adapters against a mock host before the snapshot.
 
 CPython specialises bytecode and fills its caches as it runs. Without this, every fresh instance would do that work again,
 and copy each page that it changes.
@@ -15,7 +15,7 @@ import componentize_py_runtime
 from componentize_py_types import Err, Ok
 from wit_world.imports import http_types, streams
 
-from numax import _incoming
+from numax import _incoming, _one_call
 from numax._guest.handles import Finalizer
 from numax.families import Counter, Set
 from numax.http import Request
@@ -63,5 +63,6 @@ def rehearse() -> None:
     try:
         for _ in range(ROUNDS):
             _incoming.serve(_handler, _resource(http_types.IncomingRequest), _resource(http_types.ResponseOutparam))
+            _one_call.serve(_handler, "POST", "http://localhost/a%20b?n=1", b"accept:*/*\n", b"", _resource(http_types.ResponseOutparam))
     finally:
         componentize_py_runtime.call_import = real

@@ -54,11 +54,9 @@ fn the_example_imports_what_it_uses_of_numax() {
     assert!(built.policy.is_file());
 
     let surface = surface(&wasm);
-    assert!(
-        surface.exports.iter().any(|e| e == "wasi:http/incoming-handler@0.2.12"),
-        "{:?}",
-        surface.exports
-    );
+    for handler in ["wasi:http/incoming-handler@0.2.12", "numax:runtime/request-handler@0.2.0"] {
+        assert!(surface.exports.iter().any(|e| e == handler), "{:?}", surface.exports);
+    }
     let of_numax: Vec<_> = surface.imports.iter().filter(|i| i.starts_with("numax:")).collect();
     let used = ["common", "counters", "sets", "turn"].map(|name| format!("numax:runtime/{name}@0.2.0"));
     assert_eq!(of_numax, used.iter().collect::<Vec<_>>());

@@ -99,6 +99,14 @@ def flask_drip():
     return flask.stream_with_context(drip())
 
 
+@site.route("/flask/later", methods=["GET", "POST"])
+def later():
+    response = flask.make_response("ok")
+    response.call_on_close(starlette_site.wait_and_fail)
+    starlette_site.steps.increment()
+    return response
+
+
 @site.get("/flask/template-error")
 def template_error():
     try:
@@ -166,6 +174,14 @@ def bytes_in_a_turn():
     return n
 
 
+def more_than_memory():
+    """Passes 300 MB to the host. The instance has 256 MiB."""
+    for _ in range(300):
+        Map("m")["value"] = bytes(1_000_000)
+        numax.turn.rollback()
+    return "ok"
+
+
 async def forget_a_task():
     starlette_site.kept.append(asyncio.create_task(starlette_site.audit()))
     await asyncio.sleep(0)
@@ -175,6 +191,7 @@ VALUES = {
     "ids": ids,
     "in-turns": in_turns,
     "bytes-in-a-turn": bytes_in_a_turn,
+    "more-than-memory": more_than_memory,
     "forgotten-task": lambda: asyncio.run(forget_a_task()),
     "random": random.random,
     "uuid": uuid.uuid4,
@@ -216,6 +233,16 @@ VALUES = {
 }
 
 
+HEADERS = {
+    "line-feed": {"x-tea": "green\nx-cup:1"},
+    "colon": {"x-tea:green": "1"},
+    "space": {"x tea": "green"},
+    "euro": {"x-tea": "€"},
+    "latin-1": {"x-tea": "green", "x-cup": "grün"},
+    "others": {"X-Tea": [1, "a:\tb"]},
+}
+
+
 def route(request):
     match request.route[1:]:
         case ["flask", *_]:
@@ -237,6 +264,14 @@ def route(request):
             return fetch(f"{upstream()}/{name}")
         case ["forward", name]:
             return fetch(f"{upstream()}/{name}", request.method, dict(request.headers), request.body)
+        case ["send", name]:
+            return "ok", HEADERS[name]
+        case ["bytes", size]:
+            return bytes(int(size))
+        case ["parts", *_]:
+            return [request.method, request.scheme, request.host, request.path, request.query_string, request.header("x-tea")]
+        case ["steps"]:
+            return str(starlette_site.steps.get())
         case ["keep-alive"]:
             return "ok", {"Connection": "keep-alive"}
         case ["echo"]:

@@ -17,6 +17,7 @@ from starlette.templating import Jinja2Templates
 
 templates = Jinja2Templates(directory="templates")
 orders = Counter("cases:orders")
+steps = Counter("cases:steps")
 kept = []  # asyncio logs the error of a task only when nothing refers to the task.
 
 
@@ -73,7 +74,20 @@ async def forget(request):
     return PlainTextResponse("ok")
 
 
+def wait_and_fail():
+    """Work after a response. It waits for the client's next request, and its last write is rolled back."""
+    fetch(f"{os.environ['UPSTREAM']}/held")
+    steps.increment(100)
+    raise ValueError("too late")
+
+
+def step(request):
+    steps.increment()
+    return PlainTextResponse("ok", background=BackgroundTask(wait_and_fail))
+
+
 routes = [
+    Route("/step", step, methods=["GET", "POST"]),
     Route("/client/{name}", client),
     Route("/forget", forget),
     Route("/failing-later", lambda request: PlainTextResponse("ok", background=BackgroundTask(audit))),

@@ -23,8 +23,9 @@ use wasm_encoder::{ComponentSection as _, CustomSection};
 /// Bindings are named after their interface; `types` alone would depend on what else is imported.
 const HTTP_TYPES: &str = "wasi:http/types@0.2.12=http_types";
 
-/// What the engine has beside the interfaces of numax. An [`Archive`] implements each of the imported functions.
-const OWN: &str = "  export load: func(job: string) -> result<_, string>;
+/// What the engine has beside the world `everything`. An [`Archive`] implements each of the imported functions.
+const OWN: &str = "  export numax:runtime/request-handler@0.2.0;
+  export load: func(job: string) -> result<_, string>;
   import read-python: func(offset: u32, length: u32) -> list<u8>;
   import read-packages: func(offset: u32, length: u32) -> list<u8>;
   import read-app: func(offset: u32, length: u32) -> list<u8>;
