@@ -2,6 +2,7 @@
 //! packages that the guest imports; the WIT worlds of these exports and an adapter to WASI 0.2 make it a component.
 
 mod idle_poll;
+mod jumps;
 mod rewrite;
 mod startup;
 
@@ -41,7 +42,7 @@ impl Toolchain for Go {
         let version = ctx.ask(&mut version, "Check the installation of Go.")?;
         GO.fits(&version)?;
         inputs.fact("go", version);
-        inputs.fact("flags", format!("{GODEBUG} {LDFLAGS} idle-poll startup transport"));
+        inputs.fact("flags", format!("{GODEBUG} {LDFLAGS} idle-poll jumps startup transport"));
         for name in ["GOFLAGS", "GOEXPERIMENT", "GODEBUG", "GOWORK"] {
             inputs.fact(name, std::env::var(name).unwrap_or_default());
         }

@@ -1,6 +1,6 @@
 //! Connects Go's runtime and standard library to the SDK where Go has no hook, by redirecting calls in the linked module.
 
-use super::{idle_poll, startup};
+use super::{idle_poll, jumps, startup};
 use std::collections::HashMap;
 use std::convert::Infallible;
 use wasm_encoder::reencode::{Error, Reencode, utils};
@@ -17,7 +17,7 @@ const INIT_PACKAGE: [&str; 2] = ["runtime.doInit1", "numax.dev_sdk_internal_star
 
 const INITIALIZE: &str = "_initialize";
 
-/// The core module with the SDK's hooks in place. A hook that the module does not contain is left out.
+/// The core module with direct jumps, and with the SDK's hooks in place. A hook that the module does not contain is left out.
 pub(super) fn rewrite(core: &[u8]) -> Result<Vec<u8>, Error> {
     let symbols = Symbols::read(core)?;
     let mut rewriter = Rewriter { types: symbols.types.clone(), ..Rewriter::default() };
@@ -165,7 +165,14 @@ impl Reencode for Rewriter {
         let imported = self.types.len() as u32 - section.count();
         for (index, body) in (imported..).zip(section) {
             self.current = index;
-            self.parse_function_body(code, body?)?;
+            let body = body?;
+            let mut operators = body.get_operators_reader()?.into_iter().collect::<Result<_, _>>()?;
+            jumps::shorten(&mut operators);
+            let mut function = self.new_function_with_parsed_locals(&body)?;
+            for operator in operators {
+                function.instruction(&self.instruction(operator)?);
+            }
+            code.function(&function);
         }
         for (_, function) in &self.added {
             code.function(function);
