@@ -7,7 +7,6 @@ import (
 	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
@@ -22,7 +21,7 @@ func Begin(key string, contentType string) (answer uint64, err error) {
 }
 
 func rawBegin(key string, contentType string) witTypes.Result[uint64, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -86,7 +85,7 @@ func Append(upload uint64, bytes []uint8) (err error) {
 }
 
 func rawAppend(upload uint64, bytes []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -148,7 +147,7 @@ func Finish(upload uint64) (answer Metadata, err error) {
 }
 
 func rawFinish(upload uint64) witTypes.Result[Metadata, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -219,7 +218,7 @@ func Stat(key string) (answer witTypes.Option[Metadata], err error) {
 }
 
 func rawStat(key string) witTypes.Result[witTypes.Option[Metadata], numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -294,7 +293,7 @@ func Read(key string, etag string, offset uint64, length uint32) (answer []uint8
 }
 
 func rawRead(key string, etag string, offset uint64, length uint32) witTypes.Result[[]uint8, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -359,7 +358,7 @@ func Remove(key string) (err error) {
 }
 
 func rawRemove(key string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -421,7 +420,7 @@ func Keys(within numax_runtime_common.Range) (answer numax_runtime_common.KeyPag
 }
 
 func rawKeys(within numax_runtime_common.Range) witTypes.Result[numax_runtime_common.KeyPage, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -549,7 +548,7 @@ func Serve(key string, options ServeOptions) (answer witTypes.Option[string], er
 }
 
 func rawServe(key string, options ServeOptions) witTypes.Result[witTypes.Option[string], numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 

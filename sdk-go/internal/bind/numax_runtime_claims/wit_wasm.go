@@ -7,7 +7,6 @@ import (
 	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
@@ -22,7 +21,7 @@ func Claim(key string, owner string, ttlMs witTypes.Option[uint64]) (answer bool
 }
 
 func rawClaim(key string, owner string, ttlMs witTypes.Option[uint64]) witTypes.Result[bool, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -101,7 +100,7 @@ func Owner(key string) (answer witTypes.Option[string], err error) {
 }
 
 func rawOwner(key string) witTypes.Result[witTypes.Option[string], numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -175,7 +174,7 @@ func Release(key string, owner string) (answer bool, err error) {
 }
 
 func rawRelease(key string, owner string) witTypes.Result[bool, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 

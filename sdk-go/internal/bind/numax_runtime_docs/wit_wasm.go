@@ -7,7 +7,6 @@ import (
 	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
@@ -22,7 +21,7 @@ func Get(key string, part string) (answer string, err error) {
 }
 
 func rawGet(key string, part string) witTypes.Result[string, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -87,7 +86,7 @@ func Json(key string) (answer string, err error) {
 }
 
 func rawJson(key string) witTypes.Result[string, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -150,7 +149,7 @@ func Set(key string, part string, value string) (err error) {
 }
 
 func rawSet(key string, part string, value string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -216,7 +215,7 @@ func Insert(key string, part string, index uint32, chunk string) (err error) {
 }
 
 func rawInsert(key string, part string, index uint32, chunk string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -282,7 +281,7 @@ func Remove(key string, part string, index uint32, length uint32) (err error) {
 }
 
 func rawRemove(key string, part string, index uint32, length uint32) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -346,7 +345,7 @@ func Clear(key string) (err error) {
 }
 
 func rawClear(key string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -408,7 +407,7 @@ func StateVector(key string) (answer []uint8, err error) {
 }
 
 func rawStateVector(key string) witTypes.Result[[]uint8, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -471,7 +470,7 @@ func Diff(key string, since witTypes.Option[[]uint8]) (answer []uint8, err error
 }
 
 func rawDiff(key string, since witTypes.Option[[]uint8]) witTypes.Result[[]uint8, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -554,7 +553,7 @@ func ApplyUpdate(key string, update []uint8) (err error) {
 }
 
 func rawApplyUpdate(key string, update []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -618,7 +617,7 @@ func Keys(within numax_runtime_common.Range) (answer numax_runtime_common.KeyPag
 }
 
 func rawKeys(within numax_runtime_common.Range) witTypes.Result[numax_runtime_common.KeyPage, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 

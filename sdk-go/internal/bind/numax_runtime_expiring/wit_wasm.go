@@ -7,7 +7,6 @@ import (
 	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
@@ -22,7 +21,7 @@ func Get(key string) (answer witTypes.Option[[]uint8], err error) {
 }
 
 func rawGet(key string) witTypes.Result[witTypes.Option[[]uint8], numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -96,7 +95,7 @@ func Set(key string, value []uint8, ttlMs uint64) (err error) {
 }
 
 func rawSet(key string, value []uint8, ttlMs uint64) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -160,7 +159,7 @@ func Remove(key string) (err error) {
 }
 
 func rawRemove(key string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -222,7 +221,7 @@ func Increment(key string, by uint64, windowMs uint64) (answer uint64, err error
 }
 
 func rawIncrement(key string, by uint64, windowMs uint64) witTypes.Result[uint64, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -284,7 +283,7 @@ func Count(key string, windowMs uint64) (answer uint64, err error) {
 }
 
 func rawCount(key string, windowMs uint64) witTypes.Result[uint64, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 

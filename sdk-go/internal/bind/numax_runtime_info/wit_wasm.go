@@ -7,7 +7,6 @@ import (
 	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
@@ -15,7 +14,7 @@ import (
 func wasm_import_name(arg0 uintptr)
 
 func Name() string {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -33,7 +32,7 @@ func Name() string {
 func wasm_import_grants(arg0 uintptr)
 
 func Grants() []string {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -65,7 +64,7 @@ func Node() (answer string, err error) {
 }
 
 func rawNode() witTypes.Result[string, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -119,7 +118,7 @@ func rawNode() witTypes.Result[string, numax_runtime_common.Error] {
 func wasm_import_client_address(arg0 uintptr)
 
 func ClientAddress() witTypes.Option[string] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 

@@ -7,7 +7,6 @@ import (
 	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
@@ -22,7 +21,7 @@ func Insert(key string, where Place, value []uint8) (answer string, err error) {
 }
 
 func rawInsert(key string, where Place, value []uint8) witTypes.Result[string, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -124,7 +123,7 @@ func Move(key string, id string, where Place) (err error) {
 }
 
 func rawMove(key string, id string, where Place) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -225,7 +224,7 @@ func Get(key string, id string) (answer witTypes.Option[[]uint8], err error) {
 }
 
 func rawGet(key string, id string) witTypes.Result[witTypes.Option[[]uint8], numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -301,7 +300,7 @@ func Set(key string, id string, value []uint8) (err error) {
 }
 
 func rawSet(key string, id string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -367,7 +366,7 @@ func Remove(key string, id string) (err error) {
 }
 
 func rawRemove(key string, id string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -431,7 +430,7 @@ func Entries(key string, within numax_runtime_common.Range) (answer Page, err er
 }
 
 func rawEntries(key string, within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -562,7 +561,7 @@ func Size(key string) (answer uint64, err error) {
 }
 
 func rawSize(key string) witTypes.Result[uint64, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -624,7 +623,7 @@ func Clear(key string, within numax_runtime_common.Range) (answer bool, err erro
 }
 
 func rawClear(key string, within numax_runtime_common.Range) witTypes.Result[bool, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -734,7 +733,7 @@ func Keys(within numax_runtime_common.Range) (answer numax_runtime_common.KeyPag
 }
 
 func rawKeys(within numax_runtime_common.Range) witTypes.Result[numax_runtime_common.KeyPage, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 

@@ -7,7 +7,6 @@ import (
 	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
@@ -22,7 +21,7 @@ func Follow(family string, keys string, news bool) (err error) {
 }
 
 func rawFollow(family string, keys string, news bool) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -92,7 +91,7 @@ func Edit(key string, write bool, name string) (err error) {
 }
 
 func rawEdit(key string, write bool, name string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -162,7 +161,7 @@ func Listen(topics string, send bool) (err error) {
 }
 
 func rawListen(topics string, send bool) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -230,7 +229,7 @@ func Recheck(family string, key string, entry witTypes.Option[string]) (err erro
 }
 
 func rawRecheck(family string, key string, entry witTypes.Option[string]) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 

@@ -7,7 +7,6 @@ import (
 	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
@@ -22,7 +21,7 @@ func Get(key string, field string) (answer witTypes.Option[[]uint8], err error) 
 }
 
 func rawGet(key string, field string) witTypes.Result[witTypes.Option[[]uint8], numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -98,7 +97,7 @@ func GetMany(key string, fields []string) (answer []witTypes.Option[[]uint8], er
 }
 
 func rawGetMany(key string, fields []string) witTypes.Result[[]witTypes.Option[[]uint8], numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -190,7 +189,7 @@ func Contains(key string, field string) (answer bool, err error) {
 }
 
 func rawContains(key string, field string) witTypes.Result[bool, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -254,7 +253,7 @@ func Set(key string, field string, value []uint8) (err error) {
 }
 
 func rawSet(key string, field string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -320,7 +319,7 @@ func Remove(key string, field string) (err error) {
 }
 
 func rawRemove(key string, field string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -384,7 +383,7 @@ func SetDefault(key string, field string, value []uint8) (err error) {
 }
 
 func rawSetDefault(key string, field string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -450,7 +449,7 @@ func Entries(key string, within numax_runtime_common.Range) (answer Page, err er
 }
 
 func rawEntries(key string, within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -581,7 +580,7 @@ func Size(key string) (answer uint64, err error) {
 }
 
 func rawSize(key string) witTypes.Result[uint64, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -643,7 +642,7 @@ func Clear(key string, within numax_runtime_common.Range) (answer bool, err erro
 }
 
 func rawClear(key string, within numax_runtime_common.Range) witTypes.Result[bool, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -753,7 +752,7 @@ func Keys(within numax_runtime_common.Range) (answer numax_runtime_common.KeyPag
 }
 
 func rawKeys(within numax_runtime_common.Range) witTypes.Result[numax_runtime_common.KeyPage, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 

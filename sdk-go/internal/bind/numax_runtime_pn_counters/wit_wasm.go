@@ -7,7 +7,6 @@ import (
 	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
@@ -22,7 +21,7 @@ func Increment(key string, by uint64) (err error) {
 }
 
 func rawIncrement(key string, by uint64) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -84,7 +83,7 @@ func Decrement(key string, by uint64) (err error) {
 }
 
 func rawDecrement(key string, by uint64) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -146,7 +145,7 @@ func Get(key string) (answer int64, err error) {
 }
 
 func rawGet(key string) witTypes.Result[int64, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -208,7 +207,7 @@ func GetMany(keys []string) (answer []int64, err error) {
 }
 
 func rawGetMany(keys []string) witTypes.Result[[]int64, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -281,7 +280,7 @@ func Entries(within numax_runtime_common.Range) (answer Page, err error) {
 }
 
 func rawEntries(within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 

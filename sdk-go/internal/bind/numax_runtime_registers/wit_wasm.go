@@ -7,7 +7,6 @@ import (
 	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
@@ -22,7 +21,7 @@ func Get(key string) (answer witTypes.Option[[]uint8], err error) {
 }
 
 func rawGet(key string) witTypes.Result[witTypes.Option[[]uint8], numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -96,7 +95,7 @@ func GetMany(keys []string) (answer []witTypes.Option[[]uint8], err error) {
 }
 
 func rawGetMany(keys []string) witTypes.Result[[]witTypes.Option[[]uint8], numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -186,7 +185,7 @@ func Contains(key string) (answer bool, err error) {
 }
 
 func rawContains(key string) witTypes.Result[bool, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -248,7 +247,7 @@ func Set(key string, value []uint8) (err error) {
 }
 
 func rawSet(key string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -312,7 +311,7 @@ func Remove(key string) (err error) {
 }
 
 func rawRemove(key string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -374,7 +373,7 @@ func SetDefault(key string, value []uint8) (err error) {
 }
 
 func rawSetDefault(key string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -438,7 +437,7 @@ func Entries(within numax_runtime_common.Range) (answer Page, err error) {
 }
 
 func rawEntries(within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 

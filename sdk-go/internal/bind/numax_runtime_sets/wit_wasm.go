@@ -7,7 +7,6 @@ import (
 	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
@@ -22,7 +21,7 @@ func Add(key string, element string) (err error) {
 }
 
 func rawAdd(key string, element string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -86,7 +85,7 @@ func Remove(key string, element string) (err error) {
 }
 
 func rawRemove(key string, element string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -150,7 +149,7 @@ func Contains(key string, element string) (answer bool, err error) {
 }
 
 func rawContains(key string, element string) witTypes.Result[bool, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -214,7 +213,7 @@ func Entries(key string, within numax_runtime_common.Range) (answer Page, err er
 }
 
 func rawEntries(key string, within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -344,7 +343,7 @@ func Size(key string) (answer uint64, err error) {
 }
 
 func rawSize(key string) witTypes.Result[uint64, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -406,7 +405,7 @@ func Clear(key string, within numax_runtime_common.Range) (answer bool, err erro
 }
 
 func rawClear(key string, within numax_runtime_common.Range) witTypes.Result[bool, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -516,7 +515,7 @@ func Keys(within numax_runtime_common.Range) (answer numax_runtime_common.KeyPag
 }
 
 func rawKeys(within numax_runtime_common.Range) witTypes.Result[numax_runtime_common.KeyPage, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 

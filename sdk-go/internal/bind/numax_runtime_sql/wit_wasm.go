@@ -7,7 +7,6 @@ import (
 	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
@@ -22,7 +21,7 @@ func Query(statement string, parameters []Value) (answer Rows, err error) {
 }
 
 func rawQuery(statement string, parameters []Value) witTypes.Result[Rows, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -174,7 +173,7 @@ func Follow(statement string, parameters []Value) (err error) {
 }
 
 func rawFollow(statement string, parameters []Value) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 

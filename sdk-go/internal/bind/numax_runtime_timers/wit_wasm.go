@@ -7,7 +7,6 @@ import (
 	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
@@ -22,7 +21,7 @@ func Every(name string, periodMs uint32) (err error) {
 }
 
 func rawEvery(name string, periodMs uint32) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -84,7 +83,7 @@ func Cron(name string, expression string, scope Scope) (err error) {
 }
 
 func rawCron(name string, expression string, scope Scope) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 

@@ -6,7 +6,6 @@ import (
 	"numax.dev/sdk/internal/bind/wasi_http_types"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
@@ -19,7 +18,7 @@ type ErrorCode = wasi_http_types.ErrorCode
 func wasm_import_handle(arg0 int32, arg1 int32, arg2 int32, arg3 uintptr)
 
 func Handle(request *wasi_http_types.OutgoingRequest, options witTypes.Option[*wasi_http_types.RequestOptions]) witTypes.Result[*wasi_http_types.FutureIncomingResponse, wasi_http_types.ErrorCode] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 

@@ -8,7 +8,6 @@ import (
 	"numax.dev/sdk/internal/bind/wasi_io_streams"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
@@ -942,7 +941,7 @@ func MakeFields() *Fields {
 func wasm_import_static_fields_from_list(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func FieldsFromList(entries []witTypes.Tuple2[string, []uint8]) witTypes.Result[*Fields, HeaderError] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1003,7 +1002,7 @@ func FieldsFromList(entries []witTypes.Tuple2[string, []uint8]) witTypes.Result[
 func wasm_import_method_fields_get(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr)
 
 func (self *Fields) Get(name string) [][]uint8 {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1030,7 +1029,7 @@ func (self *Fields) Get(name string) [][]uint8 {
 func wasm_import_method_fields_has(arg0 int32, arg1 uintptr, arg2 uint32) int32
 
 func (self *Fields) Has(name string) bool {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1047,7 +1046,7 @@ func (self *Fields) Has(name string) bool {
 func wasm_import_method_fields_set(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr, arg4 uint32, arg5 uintptr)
 
 func (self *Fields) Set(name string, value [][]uint8) witTypes.Result[witTypes.Unit, HeaderError] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1106,7 +1105,7 @@ func (self *Fields) Set(name string, value [][]uint8) witTypes.Result[witTypes.U
 func wasm_import_method_fields_delete(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr)
 
 func (self *Fields) Delete(name string) witTypes.Result[witTypes.Unit, HeaderError] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1153,7 +1152,7 @@ func (self *Fields) Delete(name string) witTypes.Result[witTypes.Unit, HeaderErr
 func wasm_import_method_fields_append(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr, arg4 uint32, arg5 uintptr)
 
 func (self *Fields) Append(name string, value []uint8) witTypes.Result[witTypes.Unit, HeaderError] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1202,7 +1201,7 @@ func (self *Fields) Append(name string, value []uint8) witTypes.Result[witTypes.
 func wasm_import_method_fields_entries(arg0 int32, arg1 uintptr)
 
 func (self *Fields) Entries() []witTypes.Tuple2[string, []uint8] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1238,7 +1237,7 @@ func (self *Fields) Clone() *Fields {
 func wasm_import_method_incoming_request_method(arg0 int32, arg1 uintptr)
 
 func (self *IncomingRequest) Method() Method {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1301,7 +1300,7 @@ func (self *IncomingRequest) Method() Method {
 func wasm_import_method_incoming_request_path_with_query(arg0 int32, arg1 uintptr)
 
 func (self *IncomingRequest) PathWithQuery() witTypes.Option[string] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1330,7 +1329,7 @@ func (self *IncomingRequest) PathWithQuery() witTypes.Option[string] {
 func wasm_import_method_incoming_request_scheme(arg0 int32, arg1 uintptr)
 
 func (self *IncomingRequest) Scheme() witTypes.Option[Scheme] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1376,7 +1375,7 @@ func (self *IncomingRequest) Scheme() witTypes.Option[Scheme] {
 func wasm_import_method_incoming_request_authority(arg0 int32, arg1 uintptr)
 
 func (self *IncomingRequest) Authority() witTypes.Option[string] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1415,7 +1414,7 @@ func (self *IncomingRequest) Headers() *Fields {
 func wasm_import_method_incoming_request_consume(arg0 int32, arg1 uintptr)
 
 func (self *IncomingRequest) Consume() witTypes.Result[*IncomingBody, witTypes.Unit] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1453,7 +1452,7 @@ func MakeOutgoingRequest(headers *Fields) *OutgoingRequest {
 func wasm_import_method_outgoing_request_body(arg0 int32, arg1 uintptr)
 
 func (self *OutgoingRequest) Body() witTypes.Result[*OutgoingBody, witTypes.Unit] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1481,7 +1480,7 @@ func (self *OutgoingRequest) Body() witTypes.Result[*OutgoingBody, witTypes.Unit
 func wasm_import_method_outgoing_request_method(arg0 int32, arg1 uintptr)
 
 func (self *OutgoingRequest) Method() Method {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1544,7 +1543,7 @@ func (self *OutgoingRequest) Method() Method {
 func wasm_import_method_outgoing_request_set_method(arg0 int32, arg1 int32, arg2 uintptr, arg3 uint32) int32
 
 func (self *OutgoingRequest) SetMethod(method Method) witTypes.Result[witTypes.Unit, witTypes.Unit] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1640,7 +1639,7 @@ func (self *OutgoingRequest) SetMethod(method Method) witTypes.Result[witTypes.U
 func wasm_import_method_outgoing_request_path_with_query(arg0 int32, arg1 uintptr)
 
 func (self *OutgoingRequest) PathWithQuery() witTypes.Option[string] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1669,7 +1668,7 @@ func (self *OutgoingRequest) PathWithQuery() witTypes.Option[string] {
 func wasm_import_method_outgoing_request_set_path_with_query(arg0 int32, arg1 int32, arg2 uintptr, arg3 uint32) int32
 
 func (self *OutgoingRequest) SetPathWithQuery(pathWithQuery witTypes.Option[string]) witTypes.Result[witTypes.Unit, witTypes.Unit] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1715,7 +1714,7 @@ func (self *OutgoingRequest) SetPathWithQuery(pathWithQuery witTypes.Option[stri
 func wasm_import_method_outgoing_request_scheme(arg0 int32, arg1 uintptr)
 
 func (self *OutgoingRequest) Scheme() witTypes.Option[Scheme] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1761,7 +1760,7 @@ func (self *OutgoingRequest) Scheme() witTypes.Option[Scheme] {
 func wasm_import_method_outgoing_request_set_scheme(arg0 int32, arg1 int32, arg2 int32, arg3 uintptr, arg4 uint32) int32
 
 func (self *OutgoingRequest) SetScheme(scheme witTypes.Option[Scheme]) witTypes.Result[witTypes.Unit, witTypes.Unit] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1836,7 +1835,7 @@ func (self *OutgoingRequest) SetScheme(scheme witTypes.Option[Scheme]) witTypes.
 func wasm_import_method_outgoing_request_authority(arg0 int32, arg1 uintptr)
 
 func (self *OutgoingRequest) Authority() witTypes.Option[string] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1865,7 +1864,7 @@ func (self *OutgoingRequest) Authority() witTypes.Option[string] {
 func wasm_import_method_outgoing_request_set_authority(arg0 int32, arg1 int32, arg2 uintptr, arg3 uint32) int32
 
 func (self *OutgoingRequest) SetAuthority(authority witTypes.Option[string]) witTypes.Result[witTypes.Unit, witTypes.Unit] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1931,7 +1930,7 @@ func MakeRequestOptions() *RequestOptions {
 func wasm_import_method_request_options_connect_timeout(arg0 int32, arg1 uintptr)
 
 func (self *RequestOptions) ConnectTimeout() witTypes.Option[uint64] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -1995,7 +1994,7 @@ func (self *RequestOptions) SetConnectTimeout(duration witTypes.Option[uint64]) 
 func wasm_import_method_request_options_first_byte_timeout(arg0 int32, arg1 uintptr)
 
 func (self *RequestOptions) FirstByteTimeout() witTypes.Option[uint64] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -2059,7 +2058,7 @@ func (self *RequestOptions) SetFirstByteTimeout(duration witTypes.Option[uint64]
 func wasm_import_method_request_options_between_bytes_timeout(arg0 int32, arg1 uintptr)
 
 func (self *RequestOptions) BetweenBytesTimeout() witTypes.Option[uint64] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -2123,7 +2122,7 @@ func (self *RequestOptions) SetBetweenBytesTimeout(duration witTypes.Option[uint
 func wasm_import_static_response_outparam_set(arg0 int32, arg1 int32, arg2 int32, arg3 int32, arg4 int64, arg5 uintptr, arg6 uintptr, arg7 uint32, arg8 int32)
 
 func ResponseOutparamSet(param *ResponseOutparam, response witTypes.Result[*OutgoingResponse, ErrorCode]) {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -2994,7 +2993,7 @@ func (self *IncomingResponse) Headers() *Fields {
 func wasm_import_method_incoming_response_consume(arg0 int32, arg1 uintptr)
 
 func (self *IncomingResponse) Consume() witTypes.Result[*IncomingBody, witTypes.Unit] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -3022,7 +3021,7 @@ func (self *IncomingResponse) Consume() witTypes.Result[*IncomingBody, witTypes.
 func wasm_import_method_incoming_body_stream(arg0 int32, arg1 uintptr)
 
 func (self *IncomingBody) Stream() witTypes.Result[*wasi_io_streams.InputStream, witTypes.Unit] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -3070,7 +3069,7 @@ func (self *FutureTrailers) Subscribe() *wasi_io_poll.Pollable {
 func wasm_import_method_future_trailers_get(arg0 int32, arg1 uintptr)
 
 func (self *FutureTrailers) Get() witTypes.Option[witTypes.Result[witTypes.Result[witTypes.Option[*Fields], ErrorCode], witTypes.Unit]] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -3594,7 +3593,7 @@ func (self *OutgoingResponse) Headers() *Fields {
 func wasm_import_method_outgoing_response_body(arg0 int32, arg1 uintptr)
 
 func (self *OutgoingResponse) Body() witTypes.Result[*OutgoingBody, witTypes.Unit] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -3622,7 +3621,7 @@ func (self *OutgoingResponse) Body() witTypes.Result[*OutgoingBody, witTypes.Uni
 func wasm_import_method_outgoing_body_write(arg0 int32, arg1 uintptr)
 
 func (self *OutgoingBody) Write() witTypes.Result[*wasi_io_streams.OutputStream, witTypes.Unit] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -3650,7 +3649,7 @@ func (self *OutgoingBody) Write() witTypes.Result[*wasi_io_streams.OutputStream,
 func wasm_import_static_outgoing_body_finish(arg0 int32, arg1 int32, arg2 int32, arg3 uintptr)
 
 func OutgoingBodyFinish(this *OutgoingBody, trailers witTypes.Option[*Fields]) witTypes.Result[witTypes.Unit, ErrorCode] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -4115,7 +4114,7 @@ func (self *FutureIncomingResponse) Subscribe() *wasi_io_poll.Pollable {
 func wasm_import_method_future_incoming_response_get(arg0 int32, arg1 uintptr)
 
 func (self *FutureIncomingResponse) Get() witTypes.Option[witTypes.Result[witTypes.Result[*IncomingResponse, ErrorCode], witTypes.Unit]] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -4577,7 +4576,7 @@ func (self *FutureIncomingResponse) Get() witTypes.Option[witTypes.Result[witTyp
 func wasm_import_http_error_code(arg0 int32, arg1 uintptr)
 
 func HttpErrorCode(err *wasi_io_error.Error) witTypes.Option[ErrorCode] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 

@@ -4,7 +4,6 @@ package wasi_io_error
 
 import (
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
-	"runtime"
 	"unsafe"
 )
 
@@ -66,7 +65,7 @@ func ErrorFromBorrowHandle(handleValue int32) *Error {
 func wasm_import_method_error_to_debug_string(arg0 int32, arg1 uintptr)
 
 func (self *Error) ToDebugString() string {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 

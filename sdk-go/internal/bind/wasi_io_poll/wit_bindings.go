@@ -4,7 +4,6 @@ package wasi_io_poll
 
 import (
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
-	"runtime"
 	"unsafe"
 )
 
@@ -69,7 +68,7 @@ func (self *Pollable) Block() {
 func wasm_import_poll(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func Poll(in []*Pollable) []uint32 {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 

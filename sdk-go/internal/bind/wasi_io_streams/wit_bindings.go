@@ -7,7 +7,6 @@ import (
 	"numax.dev/sdk/internal/bind/wasi_io_poll"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
@@ -150,7 +149,7 @@ func OutputStreamFromBorrowHandle(handleValue int32) *OutputStream {
 func wasm_import_method_input_stream_read(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *InputStream) Read(len uint64) witTypes.Result[[]uint8, StreamError] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -192,7 +191,7 @@ func (self *InputStream) Read(len uint64) witTypes.Result[[]uint8, StreamError] 
 func wasm_import_method_input_stream_blocking_read(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *InputStream) BlockingRead(len uint64) witTypes.Result[[]uint8, StreamError] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -234,7 +233,7 @@ func (self *InputStream) BlockingRead(len uint64) witTypes.Result[[]uint8, Strea
 func wasm_import_method_input_stream_skip(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *InputStream) Skip(len uint64) witTypes.Result[uint64, StreamError] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -275,7 +274,7 @@ func (self *InputStream) Skip(len uint64) witTypes.Result[uint64, StreamError] {
 func wasm_import_method_input_stream_blocking_skip(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *InputStream) BlockingSkip(len uint64) witTypes.Result[uint64, StreamError] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -326,7 +325,7 @@ func (self *InputStream) Subscribe() *wasi_io_poll.Pollable {
 func wasm_import_method_output_stream_check_write(arg0 int32, arg1 uintptr)
 
 func (self *OutputStream) CheckWrite() witTypes.Result[uint64, StreamError] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -367,7 +366,7 @@ func (self *OutputStream) CheckWrite() witTypes.Result[uint64, StreamError] {
 func wasm_import_method_output_stream_write(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr)
 
 func (self *OutputStream) Write(contents []uint8) witTypes.Result[witTypes.Unit, StreamError] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -410,7 +409,7 @@ func (self *OutputStream) Write(contents []uint8) witTypes.Result[witTypes.Unit,
 func wasm_import_method_output_stream_blocking_write_and_flush(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr)
 
 func (self *OutputStream) BlockingWriteAndFlush(contents []uint8) witTypes.Result[witTypes.Unit, StreamError] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -453,7 +452,7 @@ func (self *OutputStream) BlockingWriteAndFlush(contents []uint8) witTypes.Resul
 func wasm_import_method_output_stream_flush(arg0 int32, arg1 uintptr)
 
 func (self *OutputStream) Flush() witTypes.Result[witTypes.Unit, StreamError] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -494,7 +493,7 @@ func (self *OutputStream) Flush() witTypes.Result[witTypes.Unit, StreamError] {
 func wasm_import_method_output_stream_blocking_flush(arg0 int32, arg1 uintptr)
 
 func (self *OutputStream) BlockingFlush() witTypes.Result[witTypes.Unit, StreamError] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -545,7 +544,7 @@ func (self *OutputStream) Subscribe() *wasi_io_poll.Pollable {
 func wasm_import_method_output_stream_write_zeroes(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *OutputStream) WriteZeroes(len uint64) witTypes.Result[witTypes.Unit, StreamError] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -586,7 +585,7 @@ func (self *OutputStream) WriteZeroes(len uint64) witTypes.Result[witTypes.Unit,
 func wasm_import_method_output_stream_blocking_write_zeroes_and_flush(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *OutputStream) BlockingWriteZeroesAndFlush(len uint64) witTypes.Result[witTypes.Unit, StreamError] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -627,7 +626,7 @@ func (self *OutputStream) BlockingWriteZeroesAndFlush(len uint64) witTypes.Resul
 func wasm_import_method_output_stream_splice(arg0 int32, arg1 int32, arg2 int64, arg3 uintptr)
 
 func (self *OutputStream) Splice(src *InputStream, len uint64) witTypes.Result[uint64, StreamError] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 
@@ -668,7 +667,7 @@ func (self *OutputStream) Splice(src *InputStream, len uint64) witTypes.Result[u
 func wasm_import_method_output_stream_blocking_splice(arg0 int32, arg1 int32, arg2 int64, arg3 uintptr)
 
 func (self *OutputStream) BlockingSplice(src *InputStream, len uint64) witTypes.Result[uint64, StreamError] {
-	pinner := &runtime.Pinner{}
+	pinner := witRuntime.NewPinner()
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
 

@@ -29,10 +29,7 @@
 // Chunks are kept for the next call. WebAssembly's memory cannot shrink anyway.
 package runtime
 
-import (
-	"runtime"
-	"unsafe"
-)
+import "unsafe"
 
 // minChunk is the size of a small chunk: a page of WebAssembly's memory, the least that sbrk gives.
 const minChunk = 64 << 10
@@ -145,8 +142,8 @@ func Calling(frame uintptr) { current, got = frame, 0 }
 func Called() { current, got = host, 0 }
 
 // Leave ends the call: its arguments and its result's memory are let go.
-func Leave(pinner *runtime.Pinner, frame uintptr) {
-	pinner.Unpin()
+func Leave(pinner *Pinner, frame uintptr) {
+	pinner.recycle()
 	if current == frame { // a panic between Calling and Called, such as the use of a closed handle
 		Called()
 	}

@@ -1,7 +1,6 @@
 package runtime
 
 import (
-	"runtime"
 	"testing"
 	"unsafe"
 )
@@ -36,7 +35,6 @@ func check(t *testing.T, s []byte, b byte) {
 
 func TestOneCallsMemoryDoesNotOverlap(t *testing.T) {
 	fresh(1 << 30)
-	var pinner runtime.Pinner
 	f := Enter()
 	Calling(f)
 	var all [][]byte
@@ -47,12 +45,11 @@ func TestOneCallsMemoryDoesNotOverlap(t *testing.T) {
 	for i, s := range all {
 		check(t, s, byte(i))
 	}
-	Leave(&pinner, f)
+	Leave(NewPinner(), f)
 }
 
 func TestAParkedCallKeepsItsMemoryWhileOthersRun(t *testing.T) {
 	fresh(1 << 30)
-	var pinner runtime.Pinner
 	parked := Enter()
 	Calling(parked)
 	mine := write(t, 1000, 8, 1)
@@ -62,24 +59,23 @@ func TestAParkedCallKeepsItsMemoryWhileOthersRun(t *testing.T) {
 		Calling(f)
 		write(t, 5000, 4, 2)
 		Called()
-		Leave(&pinner, f)
+		Leave(NewPinner(), f)
 	}
 	check(t, mine, 1)
 	if total != 2*minChunk {
 		t.Fatalf("two calls at a time took %d bytes", total)
 	}
-	Leave(&pinner, parked)
+	Leave(NewPinner(), parked)
 }
 
 func TestParametersOfAnExportLastUntilUnpin(t *testing.T) {
 	fresh(1 << 30)
-	var pinner runtime.Pinner
 	parameter := write(t, 100, 1, 7)
 	f := Enter()
 	Calling(f)
 	write(t, 100, 1, 8)
 	Called()
-	Leave(&pinner, f)
+	Leave(NewPinner(), f)
 	check(t, parameter, 7)
 	Unpin()
 	for range 100 { // more than one chunk can hold, unless it is given back
@@ -93,7 +89,6 @@ func TestParametersOfAnExportLastUntilUnpin(t *testing.T) {
 
 func TestMemoryIsReusedAndGrowthIsGeometric(t *testing.T) {
 	fresh(1 << 30)
-	var pinner runtime.Pinner
 	var after uintptr
 	for round := range 10 {
 		f := Enter()
@@ -102,7 +97,7 @@ func TestMemoryIsReusedAndGrowthIsGeometric(t *testing.T) {
 			write(t, 10_000, 1, 3)
 		}
 		Called()
-		Leave(&pinner, f)
+		Leave(NewPinner(), f)
 		if round == 0 {
 			after = total
 		} else if total != after {
@@ -135,9 +130,8 @@ func TestAPanicInACallLeavesTheArenaInOrder(t *testing.T) {
 	fresh(1 << 30)
 	func() {
 		defer func() { _ = recover() }()
-		var pinner runtime.Pinner
 		f := Enter()
-		defer Leave(&pinner, f)
+		defer Leave(NewPinner(), f)
 		Calling(f)
 		(&Handle{}).Use()
 	}()

@@ -13,6 +13,8 @@
 //! The generator also registers a cleanup for every handle, which takes a quarter of a guest's time for a request. The SDK drops
 //! its handles itself, so those statements are removed.
 //!
+//! The SDK's own pinner replaces `runtime.Pinner`, whose bookkeeping only cgo's checks need.
+//!
 //! Code of a shape that is not known here is an error, so that another version of the generator cannot slip by.
 
 /// The import of the runtime package, as the generator would write it.
@@ -48,6 +50,12 @@ pub(super) fn patch(text: &str) -> Result<String, String> {
     }
     if let Some(body) = function {
         return Err(format!("a function has no end:\n{body}"));
+    }
+    out = out
+        .replace("&runtime.Pinner{}", "witRuntime.NewPinner()")
+        .replace("runtime.Pinner", "witRuntime.Pinner");
+    if !out.lines().any(|line| !line.starts_with("//") && line.contains("runtime.")) {
+        out = out.replace("\t\"runtime\"\n", "");
     }
     if out.contains("witRuntime.") && !out.contains("witRuntime \"") {
         let (head, tail) = out.split_once("import (\n").ok_or("there are no imports")?;
@@ -141,6 +149,7 @@ func Get(key string) string {
         let patched = patch(WRAPPER).unwrap();
         let at = |what: &str| patched.find(what).unwrap_or_else(|| panic!("{what} is not in {patched}"));
         let order = [
+            "witRuntime.NewPinner()",
             "Enter()",
             "defer witRuntime.Leave(",
             "Calling(witFrame)\n\twasm_import_get",
@@ -149,7 +158,9 @@ func Get(key string) string {
         ];
         assert!(order.windows(2).all(|w| at(w[0]) < at(w[1])), "{patched}");
         assert!(patched.contains(&format!("import (\n{IMPORT}")));
-        assert!(!patched.contains("pinner.Unpin()") && !aliases(&patched));
+        assert!(
+            !patched.contains("pinner.Unpin()") && !patched.contains("\"runtime\"") && !aliases(&patched)
+        );
     }
 
     #[test]

@@ -7,13 +7,12 @@ import (
 	export_numax_runtime_change_handler "numax.dev/sdk/internal/guest"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
-var staticPinner = runtime.Pinner{}
+var staticPinner = witRuntime.Pinner{}
 var exportReturnArea = uintptr(witRuntime.Allocate(&staticPinner, (3 * 4), 4))
-var syncExportPinner = runtime.Pinner{}
+var syncExportPinner = witRuntime.Pinner{}
 
 //go:wasmexport numax:runtime/change-handler@0.2.0#on-change
 func wasm_export_numax_runtime_change_handler_on_change(arg0 uintptr, arg1 uint32) uintptr {

@@ -6,12 +6,11 @@ import (
 	"numax.dev/sdk/internal/bind/wasi_http_types"
 	export_wasi_http_incoming_handler "numax.dev/sdk/internal/guest"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
-	"runtime"
 )
 
-var staticPinner = runtime.Pinner{}
+var staticPinner = witRuntime.Pinner{}
 var exportReturnArea = uintptr(witRuntime.Allocate(&staticPinner, 0, 1))
-var syncExportPinner = runtime.Pinner{}
+var syncExportPinner = witRuntime.Pinner{}
 
 //go:wasmexport wasi:http/incoming-handler@0.2.12#handle
 func wasm_export_wasi_http_incoming_handler_handle(arg0 int32, arg1 int32) {

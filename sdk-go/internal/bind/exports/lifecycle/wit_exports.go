@@ -6,13 +6,12 @@ import (
 	export_numax_runtime_lifecycle "numax.dev/sdk/internal/guest"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
-var staticPinner = runtime.Pinner{}
+var staticPinner = witRuntime.Pinner{}
 var exportReturnArea = uintptr(witRuntime.Allocate(&staticPinner, (3 * 4), 4))
-var syncExportPinner = runtime.Pinner{}
+var syncExportPinner = witRuntime.Pinner{}
 
 //go:wasmexport numax:runtime/lifecycle@0.2.0#init
 func wasm_export_numax_runtime_lifecycle_init() uintptr {

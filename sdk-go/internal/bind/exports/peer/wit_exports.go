@@ -7,13 +7,12 @@ import (
 	export_numax_runtime_peer_handler "numax.dev/sdk/internal/guest"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 	"unsafe"
 )
 
-var staticPinner = runtime.Pinner{}
+var staticPinner = witRuntime.Pinner{}
 var exportReturnArea = uintptr(witRuntime.Allocate(&staticPinner, (3 * 4), 4))
-var syncExportPinner = runtime.Pinner{}
+var syncExportPinner = witRuntime.Pinner{}
 
 //go:wasmexport numax:runtime/peer-handler@0.2.0#on-peer
 func wasm_export_numax_runtime_peer_handler_on_peer(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 int32, arg7 int32, arg8 int64) uintptr {

@@ -6,12 +6,11 @@ import (
 	export_wasi_cli_run "numax.dev/sdk/internal/guest"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
-	"runtime"
 )
 
-var staticPinner = runtime.Pinner{}
+var staticPinner = witRuntime.Pinner{}
 var exportReturnArea = uintptr(witRuntime.Allocate(&staticPinner, 0, 1))
-var syncExportPinner = runtime.Pinner{}
+var syncExportPinner = witRuntime.Pinner{}
 
 //go:wasmexport wasi:cli/run@0.2.12#run
 func wasm_export_wasi_cli_run_run() int32 {
