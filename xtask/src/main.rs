@@ -76,7 +76,7 @@ enum Command {
     Bench {
         /// Passed on: `cargo xtask bench --help` lists the groups; `data` as the first is the datastore's own
         /// benchmark, see `cargo xtask bench data --help`, and `guests` what the author of a module waits for.
-        /// `apps` compares the example apps with workerd. `flame` and `heap` profile a node.
+        /// `apps` compares the example apps with workerd and Node.js. `flame` and `heap` profile a node.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         rest: Vec<String>,
     },

@@ -63,7 +63,7 @@ struct Connection {
 impl Connection {
     /// Reads what has arrived. Returns whether that completes a response.
     fn receive(&mut self) -> Result<bool> {
-        let mut buffer = [0; 1024];
+        let mut buffer = [0; 16 << 10];
         loop {
             match self.stream.read(&mut buffer) {
                 Ok(0) => bail!("the server closed the connection"),

@@ -1,6 +1,7 @@
 //! A child process, its log, and the CPU time and memory that it uses. The measurements need Linux.
 
 use anyhow::{Context, Result, bail};
+use std::collections::HashMap;
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -58,9 +59,11 @@ impl Process {
         Ok(read_kib(self.0.id(), "status", "RssAnon")? as f64)
     }
 
-    /// The proportional set size in KiB. Unlike the resident size, it counts a page once that is mapped many times.
-    pub fn proportional_kib(&self) -> Result<u64> {
-        read_kib(self.0.id(), "smaps_rollup", "Pss")
+    /// The resident memory in KiB. A part of a file counts once, however often the process maps it.
+    ///
+    /// The proportional set size would divide the program's pages among all servers that run it.
+    pub fn resident_kib(&self) -> Result<u64> {
+        resident_kib(&fs::read_to_string(format!("/proc/{}/smaps", self.0.id()))?)
     }
 }
 
@@ -83,6 +86,28 @@ fn read_kib(pid: u32, file: &str, field: &str) -> Result<u64> {
     Ok(kib.with_context(|| format!("the kernel reports no {field}"))?.parse()?)
 }
 
+/// The anonymous pages of all mappings, and the other pages of the largest mapping at each place of a file.
+fn resident_kib(smaps: &str) -> Result<u64> {
+    let (mut anonymous, mut files) = (0, HashMap::new());
+    let (mut place, mut resident) = (None, 0_u64);
+    for line in smaps.lines() {
+        match Vec::from_iter(line.split_whitespace())[..] {
+            ["Rss:", kib, _] => resident = kib.parse()?,
+            ["Anonymous:", kib, _] => {
+                let kib: u64 = kib.parse()?;
+                anonymous += kib;
+                let largest: &mut u64 = files.entry(place).or_default();
+                *largest = resident.saturating_sub(kib).max(*largest);
+            }
+            [addresses, _, offset, device, inode, ..] if !addresses.ends_with(':') => {
+                place = Some((device, inode, offset));
+            }
+            _ => {}
+        }
+    }
+    Ok(anonymous + files.values().sum::<u64>())
+}
+
 /// The last 30 lines of a log file, indented for an error message.
 pub fn log_tail(log: &Path) -> String {
     let text = fs::read_to_string(log).unwrap_or_default();
@@ -102,6 +127,22 @@ mod tests {
         assert!(memory(pid, "Missing").unwrap_err().to_string().contains("Missing"));
         drop(process);
         assert!(memory(pid, "VmSize").is_err());
+    }
+
+    #[test]
+    fn a_part_of_a_file_counts_once_but_its_private_copies_add_up() {
+        let mapping = |place: &str, resident: u64, anonymous: u64| {
+            format!(
+                "1000-9000 rw-p {place}\nRss: {resident} kB\nAnonymous: {anonymous} kB\nVmFlags: rd wr mr mw me\n"
+            )
+        };
+        let smaps = [
+            mapping("0 08:01 7 /image", 30, 10),
+            mapping("0 08:01 7 /image", 12, 4),
+            mapping("8000 08:01 7 /image", 100, 0),
+            mapping("0 00:00 0", 1000, 1000),
+        ];
+        assert_eq!(resident_kib(&smaps.concat()).unwrap(), 20 + 10 + 4 + 100 + 1000);
     }
 
     #[test]

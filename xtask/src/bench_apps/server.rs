@@ -1,57 +1,63 @@
-//! The servers that are compared.
+//! Starts the servers that are compared, and installs the reference servers from npm.
 
-use crate::cluster::State;
 use crate::shell;
-use anyhow::{Context, Result};
+use anyhow::Result;
 use numax_harness::{Server, free_address, node_command};
 use std::fs;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use tempfile::TempDir;
 
-/// A node whose instances serve `reuse` requests each.
-pub fn numax(program: &Path, wasm: &Path, reuse: u32, home: &Path) -> Result<Server> {
-    let policy = fs::read_to_string(wasm.with_extension("policy.toml"))?;
-    let (_, capabilities) = policy.split_once("[capabilities]").context("the policy grants nothing")?;
-    let policy = format!("[http]\nreuse = {{ max = {reuse} }}\n[capabilities]{capabilities}");
-    fs::write(home.join("policy.toml"), policy)?;
-    let (mut node, address) = (node_command(program, home), free_address()?);
-    node.arg(wasm).args(["--policy", "policy.toml", "--data", "data", "--durability", "fsync"]);
-    start(node.arg(format!("--http={address}")), address, home)
+/// A running server with an app. Dropping it ends the server, and then removes its folder.
+pub struct App {
+    pub name: String,
+    pub server: Server,
+    _home: TempDir,
 }
 
-/// workerd with the app in `bench/workerd`. It is installed from npm into `target/bench`.
-pub fn workerd(home: &Path) -> Result<Server> {
-    let folder = shell::target_dir().join("bench/workerd");
-    fs::create_dir_all(&folder)?;
-    for name in ["package.json", "config.capnp", "worker.js"] {
-        fs::copy(shell::root().join("bench/workerd").join(name), folder.join(name))?;
+impl App {
+    /// Starts a server, and waits until `GET path` succeeds. `command` gets an empty folder and the address to listen on.
+    pub fn start(
+        name: &str,
+        path: &str,
+        command: impl FnOnce(&Path, SocketAddr) -> Result<Command>,
+    ) -> Result<Self> {
+        // The system's temporary folder may be in memory, where a sync costs nothing.
+        fs::create_dir_all(shell::target_dir())?;
+        let home = tempfile::Builder::new().prefix("bench-apps-").tempdir_in(shell::target_dir())?;
+        let (address, log) = (free_address()?, home.path().join("log.txt"));
+        let mut server =
+            Server::start(command(home.path(), address)?.current_dir(&home), address, Some(&log))?;
+        let responds = || ureq::get(format!("http://{address}{path}")).call().is_ok();
+        server.process.wait_until_ready(Some(&log), responds)?;
+        Ok(Self { name: name.into(), server, _home: home })
     }
-    let node =
-        |script: &str| shell::output(Command::new("node").current_dir(&folder).args(["--print", script]));
+
+    /// The URL of a path.
+    pub fn url(&self, path: &str) -> String {
+        format!("http://{}{path}", self.server.address)
+    }
+}
+
+/// The command for a node that syncs each write before it responds.
+pub fn numax(program: &Path, wasm: &Path, home: &Path, address: SocketAddr) -> Command {
+    let mut node = node_command(program, home);
+    node.arg(wasm).args(["--data", "data", "--durability", "fsync"]).arg(format!("--http={address}"));
+    node
+}
+
+/// Copies a folder of `bench` into `target/bench`, and installs its packages without their scripts. Returns the copy.
+pub fn install(name: &str) -> Result<PathBuf> {
+    let folder = shell::target_dir().join("bench").join(name);
+    fs::create_dir_all(&folder)?;
+    for entry in fs::read_dir(shell::root().join("bench").join(name))? {
+        let entry = entry?;
+        if entry.file_type()?.is_file() {
+            fs::copy(entry.path(), folder.join(entry.file_name()))?;
+        }
+    }
     let install = "install --ignore-scripts --no-audit --no-fund --loglevel=error";
     shell::output(Command::new("npm").current_dir(&folder).args(install.split(' ')))?;
-    let bundle =
-        "worker.js --bundle --format=esm --external:cloudflare:workers --outfile=bundle.js --log-level=error";
-    shell::run(
-        Command::new(folder.join("node_modules/.bin/esbuild")).current_dir(&folder).args(bundle.split(' ')),
-    )?;
-    fs::create_dir(home.join("data"))?;
-    // The executable itself: the launcher in `.bin` would be another process.
-    let (mut workerd, address) = (Command::new(node("require('workerd').default")?.trim()), free_address()?);
-    workerd.arg("serve").arg(folder.join("config.capnp")).arg(format!("--socket-addr=http={address}"));
-    start(workerd.current_dir(home), address, home)
-}
-
-/// Starts a server, and waits until the app responds.
-fn start(command: &mut Command, address: SocketAddr, home: &Path) -> Result<Server> {
-    let log = home.join("log.txt");
-    let mut server = Server::start(command, address, Some(&log))?;
-    server.process.wait_until_ready(Some(&log), || visits(address).is_ok())?;
-    Ok(server)
-}
-
-/// The app's counter.
-pub fn visits(address: SocketAddr) -> Result<u64> {
-    Ok(State::read(ureq::get(format!("http://{address}/")).call()?)?.visits)
+    Ok(folder)
 }
