@@ -36,7 +36,7 @@ class IncomingHandler:
 def serve(handler: Callable[[Request], Any], request: Any, response_out: Any) -> None:
     chunks = _read(request)
     try:
-        deliver(respond(handler, lambda: _Incoming(request, chunks)), response_out)
+        deliver(respond(lambda incoming: handler(_Incoming(incoming, chunks)), request), response_out)
     finally:
         chunks.close()
 

@@ -16,7 +16,7 @@ from numax.http import Request, Response, header_lines, respond
 MAX_BODY = 256 << 10
 """The largest body that is returned. The host holds a returned body whole, and a streamed one in parts."""
 
-_is_token = lru_cache(64)(re.compile(r"[-!#$%&'*+.^_`|~0-9A-Za-z]+").fullmatch)
+_TOKEN = re.compile(r"[-!#$%&'*+.^_`|~0-9A-Za-z]+")
 
 
 class RequestHandler:
@@ -32,7 +32,7 @@ class RequestHandler:
 
 
 def serve(handler: Callable[[Request], Any], method: str, url: str, headers: bytes, body: bytes, out: Any) -> Any:
-    response = respond(handler, lambda: _Complete(method, url, headers, body))
+    response = respond(handler, _Complete(method, url, headers, body))
     status, content = response.status, response.body
     if (
         response._on_close is None
@@ -47,15 +47,19 @@ def serve(handler: Callable[[Request], Any], method: str, url: str, headers: byt
 
 def _head(response: Response) -> bytes | None:
     """The header lines. None if a header is unusual: `wasi:http` then decides whether it is valid."""
-    head = ""
-    for name, value in response.headers.items():
-        if type(name) is not str or not _is_token(name):
-            return None
-        for line in (value,) if type(value) is str else map(str, header_lines(value)):
-            if not (line.isascii() and line.isprintable()):
+    head = b""
+    for name, values in response.headers.items():
+        for value in (values,) if type(values) is str else header_lines(values):
+            line = type(name) is str and type(value) is str and _line(name, value)
+            if not line:
                 return None
-            head += f"{name}:{line}\n"
-    return head.encode()
+            head += line
+    return head
+
+
+@lru_cache(32)
+def _line(name: str, value: str) -> bytes | None:
+    return f"{name}:{value}\n".encode() if _TOKEN.fullmatch(name) and value.isascii() and value.isprintable() else None
 
 
 class _Complete(Request):
@@ -63,7 +67,7 @@ class _Complete(Request):
 
     def __init__(self, method: str, url: str, headers: bytes, body: bytes) -> None:
         scheme, _, authority, target = url.split("/", 3)
-        self.scheme, self.host, self._head = scheme[:-1], authority, headers
+        self.scheme, self.host, self._head = "https" if scheme == "https:" else "http", authority or "localhost", headers
         Request.__init__(self, method, "/" + target, (), (body,) if body else ())
 
     @cached_property

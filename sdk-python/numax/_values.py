@@ -47,12 +47,17 @@ def _shown(x: Any) -> Any:
     raise TypeError(f"{type(x).__name__} has no form in JSON")
 
 
-_encode = json.JSONEncoder(default=_shown, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
+_ENCODER = json.JSONEncoder(default=_shown, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+
+_c_encoder: Any = vars(json.encoder).get("c_make_encoder")
+"""What `_ENCODER` calls in the end. For a small value, the way there takes longer than the encoding."""
 
 
 def dumps(x: Any) -> str:
     """JSON without needless spaces."""
-    return _encode(x)
+    if _c_encoder is None:
+        return _ENCODER.encode(x)
+    return "".join(_c_encoder({}, _shown, json.encoder.encode_basestring, None, ":", ",", False, False, False)(x, 0))
 
 
 def Json(x: Any) -> Value:  # noqa: N802

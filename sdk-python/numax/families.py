@@ -18,6 +18,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from copy import copy
+from itertools import chain
 from typing import Any, ClassVar, Generic, TypeAlias, TypeVar
 
 from numax import _host
@@ -37,15 +38,20 @@ def _range(prefix: str = "", after: str | None = None, before: str | None = None
 
 
 _EVERYTHING = _range()
+_flatten = chain.from_iterable
 
 
-def _pages(get: Callable[[Any], Any], within: dict[str, Any]) -> Iterator[Any]:
-    """Everything within a range, page by page."""
+def _pages(get: Callable[..., Any], within: dict[str, Any], *key: str) -> Iterator[Any]:
+    """Everything within a range, page by page. `get` takes `key` and a range."""
+    return _flatten(_each_page(get, within, key))
+
+
+def _each_page(get: Callable[..., Any], within: dict[str, Any], key: tuple[str, ...]) -> Iterator[list[Any]]:
     rest = _range(**within) if within else _EVERYTHING
     while True:
-        page = call(get, rest)
+        page = call(get, *key, rest)
         found = page.entries if hasattr(page, "entries") else page.keys
-        yield from found
+        yield found
         if page.next is None or (rest.limit and rest.limit == len(found)):
             return
         rest = copy(rest)
@@ -100,7 +106,8 @@ class Counter(Named):
 
     def get(self) -> int:
         """The value."""
-        return int(call(self._host.get, self.key))
+        total: int = call(self._host.get, self.key)
+        return total
 
 
 class PnCounter(Counter):
@@ -182,7 +189,7 @@ class Collection(Named, Listing[T]):
 
     def __len__(self) -> int:
         # `list(x)` and `sorted(x)` ask for the length first, which would double their calls of the host. They ignore this error.
-        raise TypeError(f"a {type(self).__name__} has no len(): ask for its .size()")
+        raise TypeError("a Map, Set or List has no len(): ask for its .size()")
 
 
 class Fields(Listing[tuple[str, Value]]):
@@ -248,7 +255,7 @@ class Set(Collection[str]):
     __contains__ = contains
 
     def entries(self, **within: Any) -> Iterator[str]:
-        return _pages(lambda rest: self._host.entries(self.key, rest), within)
+        return _pages(self._host.entries, within, self.key)
 
 
 def _place(where: Place) -> Any:

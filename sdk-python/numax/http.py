@@ -83,15 +83,18 @@ class _Chunks:
 class Request:
     """An HTTP request."""
 
+    _body: Value | None = None
+
     def __init__(self, method: str, target: str, headers: Iterable[tuple[str, str]] = (), chunks: Iterable[bytes] = ()) -> None:
         self.method = method
         """"GET", "POST", …"""
         self.path, _, self.query_string = target.partition("?")
-        segments = filter(None, self.path.split("/"))
-        self.route = ["GET" if method == "HEAD" else method, *(map(unquote, segments) if "%" in self.path else segments)]
+        self.route = ["GET" if method == "HEAD" else method]
         """The method and the decoded segments of the path, to match: `case ["PUT", "todos", key]`. A HEAD is a GET."""
-        self._headers, self._source = list(headers), chunks
-        self._body: Value | None = None
+        for segment in self.path.split("/"):
+            if segment:
+                self.route.append(unquote(segment) if "%" in segment else segment)
+        self._headers, self._source = list(headers) if headers else [], chunks
 
     @cached_property
     def _chunks(self) -> _Chunks:
@@ -197,11 +200,11 @@ class Response:
         self.status = status
         self.headers = dict(headers) if headers else {}
         kind = None
-        if type(body) in (dict, list) or not isinstance(body, (bytes, str, Iterator)):
-            body, kind = dumps(body), "application/json"
+        if type(body) is dict or type(body) is list or not isinstance(body, (bytes, str, Iterator)):
+            body, kind = data(dumps(body)), "application/json"
         elif isinstance(body, (str, Value)):
-            kind = "text/plain; charset=utf-8"
-        self.body: Body = data(body) if isinstance(body, str) else body
+            body, kind = data(body) if isinstance(body, str) else body, "text/plain; charset=utf-8"
+        self.body: Body = body
         if kind and not (headers and "content-type" in map(str.lower, headers)):
             self.headers["content-type"] = kind
 
@@ -254,8 +257,14 @@ def fetch(
     return call(_host.send, text(url, "a URL"), text(method, "a method"), head, data(body, "the body"), timeout)
 
 
+_BODIES = {dict, list, str, bytes}
+"""The usual results of a handler. A lookup here is cheaper than `isinstance` calls that fail."""
+
+
 def to_response(answer: Any) -> Response:
     """Converts what a handler returns."""
+    if type(answer) in _BODIES:
+        return Response(answer)
     if answer is None:
         return Response(status=204)
     if isinstance(answer, tuple):
@@ -264,10 +273,10 @@ def to_response(answer: Any) -> Response:
     return answer if isinstance(answer, Response) else Response(answer)
 
 
-def respond(handler: Callable[[Request], Any], make: Callable[[], Request]) -> Response:
+def respond(handler: Callable[[T], Any], request: T) -> Response:
     """What a handler answers. The host takes back what a turn wrote that answers 500 or more."""
     try:
-        return to_response(handler(make()))
+        return to_response(handler(request))
     except HttpError as error:
         _host.turn.rollback()
         if error.status >= 500 or isinstance(error, NumaxError):

@@ -119,7 +119,7 @@ class Node:
         task = self._scheduler.task
         task.client, task.live = "127.0.0.1", set() if request.method == "GET" else None
         try:
-            response = respond(self._module.http, lambda: request)
+            response = respond(self._module.http, request)
             task.live = None
             if response.status >= 500:
                 self._scheduler.rollback()

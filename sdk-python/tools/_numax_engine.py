@@ -16,6 +16,7 @@ from pathlib import Path
 from types import ModuleType, SimpleNamespace
 from typing import Any
 
+import componentize_py_types
 import wit_world
 from componentize_py_types import Err
 from wit_world.imports import (
@@ -30,6 +31,13 @@ INTERFACES = {
         passwords, pn_counters, registers, sets, sql, timers, turn,
     )
 }
+
+
+class Ok(StopIteration):
+    """Wraps the result of each host call, and is never raised. Its base stores `value` without running any Python code."""
+
+
+componentize_py_types.Ok = Ok
 
 # The real host takes the place of the node in memory.
 host = sys.modules["numax._host"] = ModuleType("numax._host")

@@ -7,14 +7,21 @@ import sys
 import time
 import traceback
 import weakref
-from typing import Any, NoReturn
+from typing import Any, NoReturn, TypeVar
 
 from wit_world.imports import monotonic_clock, poll
 
 from numax import _handlers, _inline
 
-_futures: weakref.WeakValueDictionary[int, asyncio.Future[Any]] = weakref.WeakValueDictionary()
-"""The tasks and futures that may still fail."""
+F = TypeVar("F", bound=asyncio.Future[Any])
+
+_futures: set[weakref.ref[asyncio.Future[Any]]] = set()
+"""The tasks and futures that may still fail. A `WeakSet` would run Python code for each of them."""
+
+
+def _tracked(future: F) -> F:
+    _futures.add(weakref.ref(future, _futures.discard))
+    return future
 
 
 class _Selector:
@@ -42,6 +49,7 @@ class _Selector:
 class EventLoop(asyncio.BaseEventLoop):
     _ready: Any
     _scheduled: Any
+    _stopping: bool
 
     def __init__(self) -> None:
         super().__init__()
@@ -52,7 +60,9 @@ class EventLoop(asyncio.BaseEventLoop):
             super()._run_once()  # type: ignore[misc]
             return
         # The same without timers. It does not read the clock, which needs a grant.
-        self._process_events(self._selector.select(0 if self._ready or vars(self)["_stopping"] else None))
+        is_idle = not self._ready and not self._stopping
+        if is_idle or self._selector.waiting:
+            self._process_events(self._selector.select(None if is_idle else 0))
         for _ in range(len(self._ready)):
             handle = self._ready.popleft()
             if not handle.cancelled():
@@ -67,14 +77,10 @@ class EventLoop(asyncio.BaseEventLoop):
         """No other thread exists that could wake the loop."""
 
     def create_future(self) -> asyncio.Future[Any]:
-        future = super().create_future()
-        _futures[id(future)] = future
-        return future
+        return _tracked(asyncio.Future(loop=self))
 
     def create_task(self, *args: Any, **options: Any) -> asyncio.Task[Any]:
-        task = super().create_task(*args, **options)
-        _futures[id(task)] = task
-        return task
+        return _tracked(super().create_task(*args, **options))
 
     run_in_executor: Any = _inline.run_in_executor
 
@@ -86,9 +92,10 @@ class EventLoop(asyncio.BaseEventLoop):
 
 def _log_failures() -> None:
     """Logs the errors that nobody has retrieved. asyncio does that only when it collects their futures."""
-    for key, future in list(_futures.items()):
-        if future.done():
-            del _futures[key]
+    for reference in list(_futures):
+        future = reference()
+        if future is not None and future.done():
+            _futures.discard(reference)
             if future._log_traceback:
                 print(f"{type(future).__name__} exception was never retrieved", file=sys.stderr)
                 traceback.print_exception(future.exception())
@@ -111,9 +118,7 @@ def adapt_asyncio(module: Any) -> None:
 
     def tracked_gather(*awaitables: Any, **options: Any) -> Any:
         """The future of `gather` takes over the error of a task, and the loop does not create it."""
-        future = gather(*awaitables, **options)
-        _futures[id(future)] = future
-        return future
+        return _tracked(gather(*awaitables, **options))
 
     module.gather = tracked_gather
     _handlers.after_call.append(_log_failures)
