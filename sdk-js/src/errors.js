@@ -71,12 +71,23 @@ export const refuse = (why) => {
 };
 export const hostIsAvailable = () => refused === undefined;
 
+/** Runs once, before the host is called again. */
+let before;
+export const beforeNextCall = (f) => {
+  before = f;
+};
+
 /**
  * Calls the host. The engine throws the error of a result as an object that is no Error and has a `payload`; ours become a
  * NumaxError, everything else goes on as it is.
  */
 export function call(f, ...args) {
   if (refused) throw new Error(refused);
+  if (before) {
+    const first = before;
+    before = undefined;
+    first();
+  }
   try {
     return f(...args);
   } catch (e) {

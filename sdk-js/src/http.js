@@ -1,122 +1,68 @@
-// Between wasi:http/incoming-handler and the web's Request and Response.
+// The two exports that serve HTTP: wasi:http/incoming-handler, and the one-call handler for small requests.
 //
-// The engine has a fetch event of its own, but that answers one request per instance; this works any number of times.
+// The engine has a fetch event of its own, but that answers one request per instance; these work any number of times.
 
 import { OutgoingResponse, ResponseOutparam } from 'wasi:http/types@0.2.12';
-import { HttpError, checkedResponse, describe, errorResponse } from './errors.js';
-import { runCall } from './loop.js';
+import { beforeNextCall, checkedResponse, describe, errorResponse } from './errors.js';
+import { formatHead, parseHead } from './head.js';
+import { WasiRequest, WholeRequest, toRequest } from './incoming.js';
+import { finishInCall, hasPendingWork, runCall } from './loop.js';
 import { env, turn } from './others.js';
-import { shortTimers } from './uncaught.js';
+import { reportLeftovers, shortTimers } from './uncaught.js';
 import { callable } from './values.js';
-import { BodyReader, BodyWriter, headersOf, lengthOf, tagOf, toFields, toPayload } from './wasi.js';
-import { STATE, fromState } from './web/body.js';
-import { Content, joined } from './web/content.js';
-import { exclusive } from './web/exclusive.js';
-import { appendLine } from './web/headers.js';
-import { Request, checkedMethod, checkedUrl } from './web/request.js';
+import { BodyWriter, lengthOf, tagOf, toFields, toPayload } from './wasi.js';
+import { STATE } from './web/body.js';
 
-/** @import { Resource } from './wasi.js' */
+/** @import { Incoming } from './incoming.js' */
+/** @import { Payload, Resource } from './wasi.js' */
+/** @import { Bytes, Source } from './web/content.js' */
+/** @import { Headers } from './web/headers.js' */
+/** @import { Request } from './web/request.js' */
 /** @typedef {{ fetch(request: Request, env: object): unknown }} App */
+/** @typedef {{ status: number, headers: Headers, body: Source | ReadableStream | undefined }} Reply */
+/** @typedef {{ status: number, headers: string, body: string | Bytes }} Returned The bindings encode the strings. */
+/** @typedef {{ deliver(reply: Reply): Promise<void> | void }} Client */
 
-/** A body of up to this size is read before the handler runs: reading it there would end the handler's turn. */
-const SMALL = 1 << 20;
-
-const brokenBody = () => new HttpError(400, 'the body of the request could not be read to its end');
-
-/**
- * All of a small body, or a stream.
- * @param {BodyReader} reader
- */
-function received(reader) {
-  /** @type {import('./web/content.js').Bytes[]} */
-  const parts = [];
-  let size = 0;
-  for (let part; size <= SMALL && (part = reader.next(true)); size += part.length) if (part.length > 0) parts.push(part);
-  if (size <= SMALL) return parts.length > 1 ? joined(parts) : (parts[0] ?? '');
-  const stream = new ReadableStream(
-    {
-      async pull(controller) {
-        const chunk = parts.shift() ?? (await reader.read());
-        if (chunk) controller.enqueue(chunk);
-        else controller.close();
-      },
-      cancel: () => reader.close(),
-    },
-    { highWaterMark: 0 },
-  );
-  return exclusive(stream);
-}
-
-/** A request that the host holds. */
-class Incoming {
-  /** @param {Resource} resource */
-  constructor(resource) {
-    this.resource = resource;
-    const { tag, val } = resource.method();
-    this.method = val ?? tag.toUpperCase();
-  }
-
-  toRequest() {
-    const { resource } = this;
-    const scheme = resource.scheme()?.tag === 'HTTPS' ? 'https' : 'http';
-    const authority = resource.authority() ?? 'localhost';
-    let method, url;
-    try {
-      method = checkedMethod(this.method);
-      url = checkedUrl(`${scheme}://${authority}${resource.pathWithQuery() ?? '/'}`);
-    } catch {
-      // TRACE, `Host: a b`: all of it is the client's
-      throw new HttpError(400, 'the request has a method or an address that cannot be served');
-    }
-    if (method !== 'GET' && method !== 'HEAD') this.reader = new BodyReader(resource, brokenBody);
-    const content = this.reader ? new Content(received(this.reader)) : null;
-    return fromState(Request, { url, method, content, headers: () => this.headers(authority) });
-  }
-
-  /** @param {string} authority */
-  headers(authority) {
-    if (!this.resource) throw new TypeError('this request is over; read its headers before the response ends');
-    const headers = headersOf(this.resource);
-    appendLine(headers, 'host', authority);
-    return headers;
-  }
-
-  close() {
-    this.reader?.close();
-    this.resource[Symbol.dispose]();
-    this.resource = undefined;
-  }
-}
+/** The largest body that the one-call handler returns. The host copies it at once, while a stream waits for the client. */
+const MAX_RETURNED = 256 << 10;
 
 /**
- * The head and the body of a response, not yet sent.
+ * Uses up a response.
  * @param {any} response what the handler has returned
- * @param {string} method of the request
+ * @returns {Reply}
  */
-function prepare(response, method) {
-  checkedResponse(response);
-  const { status, content } = response[STATE];
-  const payload = content ? toPayload(content.take()) : undefined;
-  // A length in the headers is often copied from another response. It stays only where the body cannot tell.
-  let length = payload ? lengthOf(payload) : null;
-  if (!length && (method === 'HEAD' || status === 304)) length = undefined;
-  const outgoing = new OutgoingResponse(toFields(response.headers, length));
-  if (status !== 200) outgoing.setStatusCode(status);
-  return { outgoing, payload };
+function toReply(response) {
+  try {
+    checkedResponse(response);
+    const { status, content } = response[STATE];
+    return { status, body: content?.take(), headers: response.headers };
+  } catch (error) {
+    return toReply(errorResponse(error));
+  }
 }
 
-/** @type {(response: unknown, incoming: Incoming, out: Resource) => Promise<void> | void} */
-function respond(response, incoming, out) {
-  let prepared;
+/**
+ * A length in the headers is often copied from another response. It stays only where an empty body cannot tell.
+ * @type {(method: string, status: number) => boolean}
+ */
+const keepsLength = (method, status) => method === 'HEAD' || status === 304;
+
+/** @type {(reply: Reply, incoming: Incoming, out: Resource) => Promise<void> | void} */
+function send({ status, headers, body }, incoming, out) {
+  const payload = body === undefined ? undefined : toPayload(body);
+  const length = payload ? lengthOf(payload) : status === 204 ? null : 0;
+  let fields;
   try {
-    prepared = prepare(response, incoming.method);
+    fields = toFields(headers, !length && keepsLength(incoming.method, status) ? undefined : length);
   } catch (error) {
-    prepared = prepare(errorResponse(error), incoming.method);
+    return send(toReply(errorResponse(error)), incoming, out);
   }
-  const writer = new BodyWriter(prepared.outgoing);
-  ResponseOutparam.set(out, { tag: 'ok', val: prepared.outgoing }); // the head goes out before the body: responses can stream
+  const outgoing = new OutgoingResponse(fields);
+  if (status !== 200) outgoing.setStatusCode(status);
+  const writer = new BodyWriter(outgoing);
+  ResponseOutparam.set(out, { tag: 'ok', val: outgoing }); // the head goes out before the body: responses can stream
   try {
-    const sending = writer.send(prepared.payload);
+    const sending = writer.send(payload);
     if (sending) return sending.catch((error) => breakOff(writer, error)).then(() => incoming.close());
   } catch (error) {
     breakOff(writer, error);
@@ -134,19 +80,37 @@ function breakOff(writer, error) {
   writer.abort(error);
 }
 
-/** @type {(app: App, incoming: Incoming, out: Resource) => Promise<void> | void} */
-function serve(app, incoming, out) {
+/**
+ * The reply in the form that the one-call handler returns, if it has one.
+ * @type {(reply: Reply, method: string) => Returned | undefined}
+ */
+function toReturned({ status, headers, body = '' }, method) {
+  if (typeof body !== 'string' && !(body instanceof Uint8Array)) return undefined;
+  // A UTF-16 unit takes up to three bytes.
+  if ((typeof body === 'string' ? body.length * 3 : body.length) > MAX_RETURNED) return undefined;
+  const head = formatHead(headers, body.length === 0 && keepsLength(method, status));
+  return head === undefined ? undefined : { status, headers: head, body };
+}
+
+/** @type {(app: App, incoming: Incoming, client: Client) => Promise<void> | void} */
+function serve(app, incoming, client) {
   let result;
   try {
-    result = app.fetch(incoming.toRequest(), env);
+    result = app.fetch(toRequest(incoming), env);
   } catch (error) {
     result = errorResponse(error);
   }
-  if (result instanceof Response) return respond(result, incoming, out);
+  if (result instanceof Response) return client.deliver(toReply(result));
   return Promise.resolve(result).then(
-    (response) => respond(response, incoming, out),
-    (error) => respond(errorResponse(error), incoming, out),
+    (response) => client.deliver(toReply(response)),
+    (error) => client.deliver(toReply(errorResponse(error))),
   );
+}
+
+/** @param {{ default: App }} module */
+function appOf({ default: app }) {
+  callable(app?.fetch, 'fetch of the default export (`export default { fetch(request) {…} }`)');
+  return app;
 }
 
 /**
@@ -154,7 +118,66 @@ function serve(app, incoming, out) {
  * @param {{ default: App }} module
  * @returns {{ handle(request: Resource, out: Resource): Promise<void> | void }}
  */
-export function http({ default: app }) {
-  callable(app?.fetch, 'fetch of the default export (`export default { fetch(request) {…} }`)');
-  return { handle: (request, out) => runCall(() => serve(app, new Incoming(request), out)) };
+export function http(module) {
+  const app = appOf(module);
+  return {
+    handle(request, out) {
+      const incoming = new WasiRequest(request);
+      return runCall(() => serve(app, incoming, { deliver: (reply) => send(reply, incoming, out) }));
+    },
+  };
+}
+
+/** One call of `request-handler`. It holds a small response until no promise job is left, and then returns it. */
+class OneCall {
+  /**
+   * @param {App} app
+   * @param {WholeRequest} incoming
+   * @param {Resource} out
+   */
+  constructor(app, incoming, out) {
+    this.incoming = incoming;
+    this.out = out;
+    /** @type {Returned | undefined} */
+    this.held = undefined;
+    this.running = serve(app, incoming, this);
+  }
+
+  /** @param {Reply} reply */
+  deliver(reply) {
+    const held = (this.held = hasPendingWork() ? undefined : toReturned(reply, this.incoming.method));
+    if (!held) return send(reply, this.incoming, this.out);
+    this.incoming.close();
+    // A response ends the turn. So it must reach the host before any later call that a promise job makes.
+    return beforeNextCall(() => {
+      this.held = undefined;
+      const sending = send({ ...reply, headers: parseHead(held.headers) }, this.incoming, this.out);
+      if (sending) void finishInCall(sending);
+    });
+  }
+
+  /**
+   * Call this when no promise job is left.
+   * @returns {Returned | undefined | Promise<Returned | undefined>}
+   */
+  finish() {
+    if (!this.held) return runCall(() => this.running).then(() => this.release());
+    reportLeftovers();
+    return this.release();
+  }
+
+  release() {
+    beforeNextCall(undefined);
+    return this.held;
+  }
+}
+
+/**
+ * `request-handler` of the same export. The bindings call `finish` of the result: see bindings.mjs.
+ * @param {{ default: App }} module
+ * @returns {{ respond(method: string, url: string, head: Bytes, body: Bytes | '', out: Resource): OneCall }}
+ */
+export function oneCall(module) {
+  const app = appOf(module);
+  return { respond: (method, url, head, body, out) => new OneCall(app, new WholeRequest(method, url, head, body), out) };
 }

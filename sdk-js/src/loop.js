@@ -14,7 +14,7 @@ import { nativeBlobStream } from './web/streams.js';
 const waiting = new Map();
 
 /** Work that the current call of the host waits for, even if its handler does not. @type {Set<Promise<unknown>>} */
-export const unfinished = new Set();
+const unfinished = new Set();
 
 /** Functions that release host resources when the current call ends. @type {Set<() => void>} */
 export const cleanups = new Set();
@@ -28,6 +28,19 @@ let scheduled = false;
 
 /** @type {(error: unknown) => void} */
 let failCall;
+
+/** Whether a timer, a stream or a `fetch` is pending. */
+export const hasPendingWork = () => waiting.size > 0 || unfinished.size > 0 || cleanups.size > 0;
+
+/**
+ * Makes the current call wait for `work`.
+ * @template T
+ * @param {Promise<T>} work
+ */
+export function finishInCall(work) {
+  unfinished.add(work);
+  return work.finally(() => unfinished.delete(work));
+}
 
 function schedule() {
   if (waiting.size > 0 || idle.length > 0) queueStep();

@@ -2,7 +2,7 @@
 
 import { NumaxError } from './errors.js';
 import { Exchange } from './exchange.js';
-import { unfinished } from './loop.js';
+import { finishInCall } from './loop.js';
 import { toPayload } from './wasi.js';
 import { STATE, fromState } from './web/body.js';
 import { Content, readAll } from './web/content.js';
@@ -143,7 +143,5 @@ export function send(request, timeout) {
     await buffer(response);
     return response;
   };
-  const response = whole();
-  unfinished.add(response);
-  return response.finally(() => unfinished.delete(response));
+  return finishInCall(whole());
 }

@@ -20,7 +20,7 @@ const decoder = new TextDecoder('latin1');
  * Header values, which the web has as strings of one character for each byte. What the web calls latin1 differs from that
  * between 0x80 and 0x9f; most values have nothing of the kind, and the engine's own functions are much faster.
  */
-const latin1 = {
+export const latin1 = {
   /** @param {Bytes} bytes */
   decode(bytes) {
     const text = decoder.decode(bytes);

@@ -50,10 +50,11 @@ function lowerBytes(bytes) {
 
 function lowerString(text) {
   if (typeof text !== 'string') throw new TypeError('expected a string, received [' + typeof text + ']');
-  if (text === '') return allocateArgument(loweredLength = 0);
-  const bytes = TEXT_ENCODER_UTF8.encode(text);
-  const pointer = allocateArgument(loweredLength = bytes.length);
-  heap.set(bytes, pointer);
+  // A UTF-16 unit takes up to three bytes.
+  const pointer = scratchNext, room = text.length * 3;
+  if (pointer + room > scratchEnd) return lowerBytes(TEXT_ENCODER_UTF8.encode(text));
+  loweredLength = room && TEXT_ENCODER_UTF8.encodeInto(text, new Uint8Array(heapBuffer, pointer, room)).written;
+  scratchNext += (loweredLength + 7) & ~7;
   return pointer;
 }
 
@@ -72,6 +73,46 @@ viewMemory();
 // The bindings have a realm of their own. Its promises and iterators are set up on first use, which belongs before the snapshot.
 (async ([first]) => await first)([0]);
 `;
+
+/**
+ * The one-call handler, which every small request passes. Unlike the generated function, it takes strings for the headers and
+ * the body of a response. The engine frees the arguments when it returns.
+ *
+ * The component calls this twice for each request (see two_steps.rs in the builder). The engine runs all promise jobs in between.
+ */
+const RESPOND = `
+const SETTLED = Promise.resolve();
+let started;
+
+function $1(method, methodLength, url, urlLength, head, headLength, body, bodyLength, handle, result) {
+  enterExport();
+  if (started) {
+    const response = started.finish();
+    started = undefined;
+    if (response.then) return response.then((late) => storeResponse(late, handle, result >>> 2));
+    storeResponse(response, handle, result >>> 2);
+  } else {
+    started = $2(
+      TEXT_DECODER_UTF8.decode(new Uint8Array(heapBuffer, method, methodLength)),
+      TEXT_DECODER_UTF8.decode(new Uint8Array(heapBuffer, url, urlLength)),
+      heap.slice(head, head + headLength),
+      bodyLength === 0 ? '' : heap.slice(body, body + bodyLength),
+      { handle },
+    );
+  }
+  return SETTLED;
+}
+
+function storeResponse(response, handle, index) {
+  words[index] = response ? 1 : 0;
+  if (!response) return;
+  words[index + 1] = response.status;
+  words[index + 2] = lowerString(response.headers);
+  words[index + 3] = loweredLength;
+  words[index + 4] = typeof response.body === 'string' ? lowerString(response.body) : lowerBytes(response.body);
+  words[index + 5] = loweredLength;
+  words[index + 6] = handle;
+}`;
 
 /** @typedef {[RegExp, string][]} Rules */
 
@@ -120,6 +161,7 @@ const EXPORTS = [
   // A synchronous HTTP handler needs no promise job.
   [/ret = await (incomingHandler\w+\(.*\));/g, 'ret = $1; if (ret) await ret;'],
   [/new Uint8Array\(\$memory\.buffer\.slice\((.*)\)\)/g, 'heap.slice($1)'],
+  [/^async function (export_requestHandler[\w$]+)\([^]*?await (\w+)\([^]*?^\}/gm, RESPOND],
 ];
 
 /** @type {(code: string, rules: Rules) => string} */

@@ -92,7 +92,7 @@ async function bundle({ entry, sdk }, exports) {
   // Each file of `on` registers functions for a handler: a module that uses one exports it.
   const registered = readdirSync(join(sdk, 'on')).map((file) => parse(file).name).filter((name) => used(`on/${name}.js`));
   const handlers = Object.fromEntries(registered.map((name) => [`${name}Handler`, `handlers.handler(${name}.handler)`]));
-  if (has('default')) handlers.incomingHandler = 'http.http(module)';
+  if (has('default')) Object.assign(handlers, { incomingHandler: 'http.http(module)', requestHandler: 'http.oneCall(module)' });
   if (has('run')) handlers.run = 'handlers.run(module)';
   if (registered.length > 0 || has('init') || has('shutdown')) {
     handlers.lifecycle = `handlers.handler(handlers.lifecycle(module, [${registered.join(', ')}]))`;

@@ -10,6 +10,9 @@ export const TOKEN = /^[\w!#$%&'*+.^`|~-]+$/;
 /** A value that needs neither trimming nor further checks. */
 const PLAIN = /^[!-~][ -~]*$/;
 
+/** @type {(value: string) => boolean} */
+export const isPlain = (value) => PLAIN.test(value) && value[value.length - 1] !== ' ';
+
 /** Names that most requests or responses use, by their usual spellings. A look-up is faster than a check. */
 const COMMON = new Map(
   ['Accept', 'Authorization', 'Cache-Control', 'Content-Length', 'Content-Type', 'Cookie', 'Location', 'Origin', 'Set-Cookie', 'Vary']
@@ -32,7 +35,7 @@ function checkedName(name) {
  */
 function checkedValue(name, value) {
   const text = `${value}`;
-  if (PLAIN.test(text) && text[text.length - 1] !== ' ') return text;
+  if (isPlain(text)) return text;
   let [start, end] = [0, text.length];
   while (start < end && ' \t\r\n'.includes(text[start])) start++;
   while (start < end && ' \t\r\n'.includes(text[end - 1])) end--;

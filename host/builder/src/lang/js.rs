@@ -8,7 +8,7 @@
 use crate::cache::Inputs;
 use crate::lang::{Toolchain, embedded};
 use crate::uses::Uses;
-use crate::wit::{Wit, everything, write_changed};
+use crate::wit::{VERSION, Wit, everything, write_changed};
 use crate::{BuildCtx, BuildError, Language, Project, sdk};
 use serde::Deserialize;
 use serde_json::json;
@@ -18,6 +18,7 @@ use std::path::{Path, PathBuf};
 mod driver;
 mod entry;
 mod tools;
+mod two_steps;
 mod wrap;
 
 /// The tools of JavaScript.
@@ -79,7 +80,8 @@ impl Toolchain for JavaScript {
         }
         // One engine has everything that numax offers, and so fits every module.
         let world = work.join("wit");
-        Wit.write_guest_world(&world, &everything())?;
+        let one_call = format!("  include numax:runtime/with-request@{VERSION};\n");
+        Wit.write_guest_world(&world, &(everything() + &one_call))?;
         let files: Vec<_> = Wit.files().collect();
         let engine = tools.dir.join(format!("engine-{}", embedded::hash(&[&files, tools::ENGINE])));
         ctx.step(if engine.exists() {

@@ -4,6 +4,7 @@
 //! So machine code of the engine, by far the most of a component, is the same in all of them, and a node compiles it once. What a
 //! module does not use is answered by small modules beside the engine, which trap: it never gets there.
 
+use super::two_steps;
 use crate::BuildError;
 use crate::snapshot::{core, module_with_memory, sections, traps};
 use crate::uses::Uses;
@@ -64,7 +65,9 @@ pub fn component(
     let without = |interface: &str| without.iter().any(|w| Some(w.as_str()) == interface.split('@').next());
 
     let (mut silent, mut gone) = (BTreeMap::<&str, Vec<(&str, FuncType)>>::new(), Vec::new());
-    for (interface, function, ty) in imports(engine).map_err(internal)? {
+    let imports = imports(engine).map_err(internal)?;
+    let engine = two_steps::add(engine, imports.len() as u32).map_err(internal)?;
+    for (interface, function, ty) in imports {
         if interface == PREVIEW1 {
             let clock = function == CLOCK.0 && !without(CLOCK.1);
             if !clock && !RUNNING.contains(&function) {
@@ -74,7 +77,7 @@ pub fn component(
             silent.entry(interface).or_default().push((function, ty));
         }
     }
-    let mut core = module_with_memory(&started(engine).map_err(internal)?, memory).map_err(internal)?;
+    let mut core = module_with_memory(&started(&engine).map_err(internal)?, memory).map_err(internal)?;
     embed_component_metadata(&mut core, &resolve, world, StringEncoding::UTF8).map_err(internal)?;
     let adapter = preview1(&gone).map_err(internal)?;
     let encoder = ComponentEncoder::default();
