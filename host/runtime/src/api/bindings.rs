@@ -132,4 +132,4 @@ pub(crate) mod request {
 
 /// `wasi:cli/run` and `wasi:http/incoming-handler`, as wasmtime generates them.
 pub(crate) use wasmtime_wasi::p2::bindings::CommandPre;
-pub(crate) use wasmtime_wasi_http::p2::bindings::ProxyPre;
+pub(crate) use wasmtime_wasi_http::p2::bindings::ProxyIndices;

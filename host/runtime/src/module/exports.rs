@@ -2,7 +2,7 @@
 
 use super::ModuleKind;
 use crate::api::bindings::{
-    CommandPre, ProxyPre, change, lifecycle, message, peer, remote_op, request, tick,
+    CommandPre, ProxyIndices, change, lifecycle, message, peer, remote_op, request, tick,
 };
 use crate::compat::keyvalue::WatcherIndices;
 use crate::instance::Data;
@@ -37,7 +37,7 @@ pub(crate) struct Exports {
 /// What answers requests.
 pub(crate) enum Http {
     /// WASI 0.2, and perhaps `request-handler` beside it.
-    Proxy(ProxyPre<Data>, Option<request::WithRequestIndices>),
+    Proxy(ProxyIndices, Option<request::WithRequestIndices>),
     #[cfg(feature = "wasi-03")]
     Service(wasmtime_wasi_http::p3::bindings::ServicePre<Data>),
 }
@@ -51,7 +51,7 @@ impl Http {
             return Ok(optional(name, service)?.map(Http::Service));
         }
         let one_call = optional(Handler::Request.among(names), || request::WithRequestIndices::new(pre))?;
-        let proxy = optional(Handler::Http.among(names), || ProxyPre::new(pre.clone()))?;
+        let proxy = optional(Handler::Http.among(names), || ProxyIndices::new(pre))?;
         Ok(proxy.map(|proxy| Http::Proxy(proxy, one_call)))
     }
 }

@@ -10,7 +10,9 @@ pub enum Guest {
     Command,
     Events,
     Families,
+    Lines,
     Operations,
+    Ordinary,
     Outside,
     Reactor,
     Turns,
@@ -18,12 +20,14 @@ pub enum Guest {
 }
 
 impl Guest {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 11] = [
         Self::Calls,
         Self::Command,
         Self::Events,
         Self::Families,
+        Self::Lines,
         Self::Operations,
+        Self::Ordinary,
         Self::Outside,
         Self::Reactor,
         Self::Turns,
@@ -41,7 +45,9 @@ impl Guest {
             Self::Families => {
                 ("examples/families.wasm", &[include_str!("families.rs"), include_str!("docs.rs")])
             }
+            Self::Lines => ("examples/lines.wasm", &[include_str!("one_call.rs")]),
             Self::Operations => ("examples/operations.wasm", &[include_str!("remote_ops.rs")]),
+            Self::Ordinary => ("examples/ordinary.wasm", &[include_str!("one_call.rs")]),
             Self::Outside => {
                 ("examples/outside.wasm", &[include_str!("outbound.rs"), include_str!("folders.rs")])
             }

@@ -32,6 +32,7 @@ mod loading;
 mod logs;
 mod neighbours;
 mod node;
+mod one_call;
 mod outbound;
 mod passwords;
 mod protocols;

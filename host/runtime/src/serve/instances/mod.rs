@@ -177,10 +177,11 @@ impl InstancePool {
         let meter = slot.store.data().cpu.clone();
         let instantiate = async {
             let handler = match http {
-                Http::Proxy(pre, one_call) => {
-                    let instance = pre.instance_pre().instantiate_async(&mut slot.store).await?;
+                Http::Proxy(proxy, one_call) => {
+                    let instance =
+                        self.module.exports().component()?.instantiate_async(&mut slot.store).await?;
                     let one_call = one_call.as_ref().map(|it| it.load(&mut slot.store, &instance));
-                    Handler::Proxy(Proxy::new(&mut slot.store, &instance)?, one_call.transpose()?)
+                    Handler::Proxy(proxy.load(&mut slot.store, &instance)?, one_call.transpose()?)
                 }
                 #[cfg(feature = "wasi-03")]
                 Http::Service(pre) => {
