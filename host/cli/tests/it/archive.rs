@@ -27,9 +27,9 @@ fn status_when(at: &Path, data: &str, is_reached: impl Fn(&Value) -> bool) -> Va
 }
 
 /// Waits until the node has archived its log up to now.
-fn archived(at: &Path, data: &str) -> Value {
+fn archived(at: &Path, data: &str) {
     let now = now_ms();
-    status_when(at, data, |status| status["history"]["archived_ms"].as_u64() > Some(now))
+    status_when(at, data, |status| status["history"]["archived_ms"].as_u64() > Some(now));
 }
 
 /// A time after the last write and before the next.
@@ -98,18 +98,26 @@ fn an_outage_is_reported_and_a_state_transfer_starts_a_new_snapshot() {
         .trim_end_matches([',', ';']);
     // With this period the node copies its log every second.
     let run = format!("run --data b --listen 127.0.0.1:0 --peer {peer} --snapshot-dir backups --history 20s");
+    // The link changes in one step. If the folder were missing for a moment, the node would create another.
+    let link_backups_to = |target: &str| {
+        numax_os::files::symlink(Path::new(target), &at.join("link")).unwrap();
+        fs::rename(at.join("link"), at.join("backups")).unwrap();
+    };
+    fs::create_dir(at.join("folder")).unwrap();
+    fs::write(at.join("file"), "not a folder").unwrap();
+    link_backups_to("folder");
     let second = start(at, "b", &run);
+    status_when(at, "b", |status| status["state"] == "ready");
     archived(at, "b");
 
-    fs::rename(at.join("backups"), at.join("away")).unwrap();
-    fs::write(at.join("backups"), "not a folder").unwrap();
+    link_backups_to("file");
     let status = status_when(at, "b", |status| status["history"]["gaps"][0].is_object());
     assert_eq!(status["history"]["gaps"][0]["to_ms"], Value::Null);
     assert!(status["troubles"].to_string().contains("its log archive cannot copy the log"), "{status}");
     ok(at, "set k during --data b");
-    fs::remove_file(at.join("backups")).unwrap();
-    fs::rename(at.join("away"), at.join("backups")).unwrap();
-    assert_eq!(archived(at, "b")["history"]["gaps"], serde_json::json!([]));
+    link_backups_to("folder");
+    archived(at, "b");
+    status_when(at, "b", |status| status["history"]["gaps"] == serde_json::json!([]));
     stop(second);
 
     // The second node needs the segment with this write.
