@@ -47,7 +47,7 @@ fn the_example_imports_what_it_uses_and_nothing_else() {
     assert!(built.policy.is_file());
 
     let surface = surface(&wasm);
-    assert_eq!(surface.exports, ["numax:runtime/request-handler@0.2.0", "wasi:http/incoming-handler@0.2.12"]);
+    assert_eq!(surface.exports, ["wasi:http/incoming-handler@0.2.12", "numax:runtime/request-handler@0.2.0"]);
     let of_numax: Vec<_> = surface.imports.iter().filter(|i| i.starts_with("numax:")).collect();
     let used = ["common", "counters", "sets", "turn"].map(|name| format!("numax:runtime/{name}@0.2.0"));
     assert_eq!(of_numax, used.iter().collect::<Vec<_>>());
