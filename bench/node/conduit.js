@@ -15,7 +15,7 @@ const require = createRequire(import.meta.url);
 /** @type {new (file: string) => Connection} */
 const Database = require('better-sqlite3');
 /** @type {{ serve(options: { fetch: Hono['fetch'], hostname: string, port: number }): void }} */
-const { serve } = require('@hono/node-server');
+const adapter = require('@hono/node-server');
 
 const [port, rowsFile] = process.argv.slice(2);
 const database = new Database('conduit.db');
@@ -69,4 +69,4 @@ app.get('/articles', (c) => {
   return c.json({ articles: rows.map(toArticle), articlesCount });
 });
 
-serve({ fetch: app.fetch, hostname: '127.0.0.1', port: Number(port) });
+adapter.serve({ fetch: app.fetch, hostname: '127.0.0.1', port: Number(port) });

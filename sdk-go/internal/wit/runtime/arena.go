@@ -63,7 +63,10 @@ var (
 	total   uintptr        // bytes in all chunks
 )
 
-func at(p uintptr) *chunk { return (*chunk)(unsafe.Pointer(p)) }
+// pointer converts an address in the arena, which the garbage collector neither moves nor frees.
+func pointer(address uintptr) unsafe.Pointer { return unsafe.Add(nil, address) }
+
+func at(p uintptr) *chunk { return (*chunk)(pointer(p)) }
 
 // take is memory for the present owner; 0 when there is none. It must not allocate on the Go heap, schedule, or grow the
 // stack.
@@ -162,7 +165,7 @@ func release(owner uintptr) {
 			continue
 		}
 		if poison {
-			bytes := unsafe.Slice((*byte)(unsafe.Pointer(c+head)), at(c).used-head)
+			bytes := unsafe.Slice((*byte)(pointer(c+head)), at(c).used-head)
 			for i := range bytes {
 				bytes[i] = 0xDB
 			}

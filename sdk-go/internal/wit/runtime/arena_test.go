@@ -17,7 +17,7 @@ func write(t *testing.T, size, align uintptr, b byte) []byte {
 	if p == 0 || p%align != 0 {
 		t.Fatalf("take(%d, %d) = %#x", size, align, p)
 	}
-	s := unsafe.Slice((*byte)(unsafe.Pointer(p)), size)
+	s := unsafe.Slice((*byte)(pointer(p)), size)
 	for i := range s {
 		s[i] = b
 	}
