@@ -76,7 +76,7 @@ struct Inner {
     folds: Sender<Option<u64>>,
     reader: Reader,
     config: ReplicaConfig,
-    queue: Queue,
+    queue: Arc<Queue>,
     meters: Meters,
     disk: Arc<dyn Disk>,
     /// Apart from the machine, whose lock is held for as long as a write takes.
@@ -149,7 +149,7 @@ impl Replica {
         let ((syncs, sync), (flushes, flush), (folds, fold)) = (channel(), channel(), channel());
         let inner = Arc::new(Inner {
             reader: core.reader(),
-            queue: Queue::new(config.queue_bytes),
+            queue: Arc::new(Queue::new(config.queue_bytes)),
             meters: Meters::default(),
             disk: core.disk(),
             trouble: Mutex::default(),
