@@ -101,7 +101,7 @@ impl LocalBatch {
 
     /// What a draft has written, in order of kind, key and row.
     pub(super) fn new(draft: &mut Draft) -> Self {
-        let (texts, holds) = draft.take_texts();
+        let super::text::FinishedTexts { updates, holds, .. } = draft.take_texts();
         let mut ops = Vec::with_capacity(draft.usage.ops());
         for ((kind, key), (up, down)) in std::mem::take(&mut draft.counters) {
             ops.push(LocalOp { kind, key, what: What::Count { up, down } });
@@ -114,7 +114,7 @@ impl LocalBatch {
         let text =
             |(key, update, writer)| LocalOp { kind: Kind::Doc, key, what: What::Text { update, writer } };
         let before_segments = ops.partition_point(|op| op.kind < Kind::Doc);
-        ops.splice(before_segments..before_segments, texts.into_iter().map(text));
+        ops.splice(before_segments..before_segments, updates.into_iter().map(text));
         let local = std::mem::take(&mut draft.local).into_iter().collect();
         Self {
             writer: draft.writer,

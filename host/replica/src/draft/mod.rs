@@ -80,6 +80,7 @@ pub struct Draft {
     values: BTreeMap<(Kind, Key), Writes>,
     moved: list::Moved,
     texts: BTreeMap<Key, text::HeldText>,
+    finished: text::FinishedTexts,
     /// This turn's number among those who edit texts.
     turn: u64,
     local: BTreeMap<Bytes, Option<Bytes>>,
@@ -98,6 +99,7 @@ impl Draft {
     pub fn new(reader: Reader, writer: WriterId) -> Self {
         Self {
             texts: BTreeMap::new(),
+            finished: Default::default(),
             turn: reader.shared.texts.new_turn(),
             reader,
             writer,

@@ -14,7 +14,7 @@ use numax_crdt::{
 use super::rich::foreign_news;
 use super::usage::stored_name;
 use super::{Cost, Draft, DraftError, allowed, named};
-use crate::texts::{Acquired, Hold, Open, Permit};
+use crate::texts::{Acquired, Hold, Holds, Open, Permit};
 
 /// What an insertion or a removal takes of the update at most, besides the text: a struct with two neighbours.
 const EDIT: usize = 48;
@@ -48,6 +48,16 @@ pub(super) struct HeldText {
     cost: Cost,
     /// What its rich edits count, if it has any.
     pub(super) segment_cost: Option<Cost>,
+}
+
+/// Texts whose edits are ready for the batch.
+#[derive(Debug, Default)]
+pub(super) struct FinishedTexts {
+    /// Each with its update, and the origin by which its client is named.
+    pub(super) updates: Vec<(Key, Bytes, Origin)>,
+    pub(super) holds: Holds,
+    /// False if it is known that none of the updates makes a fold due.
+    may_fold: bool,
 }
 
 /// What a removal of so many units takes of the update.
@@ -226,9 +236,20 @@ impl Draft {
         })
     }
 
-    /// Whether the turn holds a text: then [`take`](Self::take) may take long.
+    /// Whether the turn holds a text that is not [finished](Self::finish_texts), or may have to be folded. Then making its
+    /// batch may take long.
     pub fn holds_texts(&self) -> bool {
-        !self.texts.is_empty()
+        !self.texts.is_empty() || self.finished.may_fold
+    }
+
+    /// Does now what [`take`](Self::take) would do for the texts, so that small ones need no other thread. The turn must not
+    /// use a text afterwards.
+    pub fn finish_texts(&mut self) {
+        let finished = self.take_texts();
+        let may_fold = finished.updates.iter().any(|(key, update, _)| {
+            !matches!(self.committed(Kind::Doc, key, |rows| text::due(rows, key, update, 0)), Ok(None))
+        });
+        self.finished = FinishedTexts { may_fold, ..finished };
     }
 
     /// Their keys.
@@ -296,10 +317,9 @@ impl Draft {
         written.map(|(key, _)| key.clone()).collect()
     }
 
-    /// The texts that the turn has written, for its batch, each with the origin by which its client is named; the turn holds none
-    /// any more.
-    pub(super) fn take_texts(&mut self) -> (Vec<(Key, Bytes, Origin)>, crate::texts::Holds) {
-        let (mut ops, mut holds) = (Vec::new(), crate::texts::Holds::default());
+    /// The texts that the turn has written, for its batch; the turn holds none any more.
+    pub(super) fn take_texts(&mut self) -> FinishedTexts {
+        let mut finished = std::mem::take(&mut self.finished);
         for (key, held) in std::mem::take(&mut self.texts) {
             let Some(mut open) = held.open else { continue };
             let written = open.document.take_written();
@@ -310,17 +330,18 @@ impl Draft {
                 let update =
                     for_segments.filter(|_| written.is_empty()).unwrap_or_else(|| written.write_update());
                 self.usage.settle(held.cost, Cost::text(key.as_bytes(), update.len()));
-                ops.push((key, update.into(), open.writer));
-                holds.push(held.hold, open);
+                finished.updates.push((key, update.into(), open.writer));
+                finished.holds.push(held.hold, open);
             }
         }
         // What is taken is another's from now on, and may be waited for.
         self.turn = self.reader.shared.texts.new_turn();
-        (ops, holds)
+        finished
     }
 
     /// Gives up what the turn did to texts.
     pub(super) fn drop_texts(&mut self) {
+        self.finished = FinishedTexts::default();
         for (_, held) in std::mem::take(&mut self.texts) {
             if let Some(open) = held.open
                 && !open.has_rich_edits()

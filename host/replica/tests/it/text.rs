@@ -615,6 +615,35 @@ fn a_fold_that_was_made_ahead_loses_no_edit_that_came_in_between() {
 }
 
 #[test]
+fn a_finished_text_stays_held_and_needs_another_thread_only_for_a_fold() {
+    let mut node = Node::new(1);
+    for (chunk, folds) in [("a".to_owned(), false), ("x".repeat(100_000), true)] {
+        let (mut draft, before) = (node.draft(), read(&node, "t"));
+        draft.text_insert(&key("t"), 0, &chunk).unwrap();
+        draft.finish_texts();
+        assert_eq!(draft.holds_texts(), folds);
+        drop(busy(node.draft().text_hold(&key("t"))));
+        let batch = draft.take();
+        assert_eq!((batch.has_folds(&node.core.reader()), draft.holds_texts()), (folds, false));
+        node.one(Request::Commit(batch)).unwrap();
+        assert_eq!(read(&node, "t"), chunk + &before);
+    }
+}
+
+#[test]
+fn a_rollback_releases_a_finished_text_without_its_edits() {
+    let mut node = Node::new(1);
+    node.commit(|draft| draft.text_insert(&key("t"), 0, "a").unwrap());
+    let mut draft = node.draft();
+    draft.text_insert(&key("t"), 1, "lost").unwrap();
+    draft.finish_texts();
+    draft.rollback();
+    assert!(draft.take().is_empty());
+    node.commit(|draft| draft.text_insert(&key("t"), 1, "b").unwrap());
+    assert_eq!(read(&node, "t"), "ab");
+}
+
+#[test]
 fn a_group_takes_the_folds_that_were_made_ahead_and_makes_none_itself() {
     for ahead in [false, true] {
         let (mut node, paste) = (Node::new(1), "x".repeat(100_000));

@@ -18,7 +18,7 @@ use numax_yjs_protocols::hocuspocus::{Address, FrameKind, Reply, Request};
 use numax_yjs_protocols::{Dropped, Frame, RawCursor};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep_until, timeout};
 
 /// Bytes of memory up to which a document is edited on the connection's thread. A thread switch would cost more.
 const SMALL_DOCUMENT: u64 = 64 << 10;
@@ -40,6 +40,7 @@ pub(crate) struct Editor {
     has_received: bool,
     /// Of the client's latest edit, which need not be sent back.
     writer: Option<WriterId>,
+    last_edit: Option<Instant>,
     /// Whether the client owes the response to a sync request.
     is_syncing: bool,
     /// Only hocuspocus has receipts.
@@ -59,6 +60,7 @@ impl Editor {
             cursors,
             has_received: false,
             writer: None,
+            last_edit: None,
             is_syncing: false,
             confirmer: client.is_hocuspocus().then(Box::default),
         };
@@ -242,7 +244,11 @@ impl Editor {
 
     async fn write(&mut self, hub: &Hub, update: Bytes) -> Result<(), SessionError> {
         if update != EMPTY_UPDATE {
+            if let Some(beat) = hub.rhythm.delay(Instant::now(), self.last_edit) {
+                sleep_until(beat).await;
+            }
             self.writer = Some(hub.context.run(|session| commit(session, &self.access.key, update)).await?);
+            self.last_edit = Some(Instant::now());
         }
         Ok(())
     }
@@ -293,7 +299,7 @@ async fn commit_turn(session: &mut Session, key: &Key, update: Bytes) -> Result<
     let weight =
         session.step(|draft| draft.text_hold(&key).and_then(|()| draft.text_weight(&key, bytes))).await?;
     if weight <= SMALL_DOCUMENT {
-        session.step(|draft| draft.text_apply_update(&key, &update)).await?;
+        session.step(|draft| draft.text_apply_update(&key, &update).map(|()| draft.finish_texts())).await?;
     } else {
         session.edit(key, bytes, move |draft, key| draft.text_apply_update(key, &update)).await?;
     }

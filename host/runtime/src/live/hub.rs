@@ -5,6 +5,7 @@ use super::channel::{Channel, MAX_AGE};
 use super::context::Context;
 use super::feed::Feed;
 use super::query::LiveQuery;
+use super::rhythm::Rhythm;
 use super::room::{self, Room};
 use super::rows::text;
 use crate::bus::{HOST_TOPICS, Inbox};
@@ -33,6 +34,7 @@ const PATTERN_BYTES: usize = 2 << 10;
 pub(crate) struct Hub {
     pub(super) context: Arc<Context>,
     pub(crate) recheck_permits: Semaphore,
+    pub(super) rhythm: Rhythm,
     /// Change notices and feeds run on this one thread, so a feed never sees part of a batch's notice.
     thread: Handle,
     changes: Changes,
@@ -61,6 +63,7 @@ impl Hub {
         Hub {
             context,
             recheck_permits: Semaphore::new(CONCURRENT_RECHECKS),
+            rhythm: Rhythm::default(),
             thread: Handle::current(),
             changes: Changes::default(),
             feeds: WeakMap::default(),

@@ -16,6 +16,7 @@ mod follower;
 mod hub;
 mod query;
 mod results;
+mod rhythm;
 mod room;
 mod rows;
 mod transport;
