@@ -46,6 +46,9 @@ const BACKLOG_AT_ONCE: usize = 2 << 20;
 /// How often the meters are updated. The protocol wakes the task about that often, so they need no timer.
 const MEASURE_EVERY: Duration = Duration::from_secs(1);
 
+/// How long a node without links lets applied batches collect in the feed, so that not every commit wakes this task.
+const UNLINKED_PAUSE: Duration = Duration::from_millis(50);
+
 /// What the driver tells the node about its start.
 pub(super) struct Progress {
     /// Whether modules may start. Dropped with the driver, which ends the waits for it.
@@ -153,6 +156,7 @@ impl Driver {
         let mut retirements = self.net.retirements();
         let bus = self.bus.clone();
         let mut copies_enabled = std::pin::pin!(bus.copies().enabled().fuse());
+        let mut feed_paused_until = None;
         let why = loop {
             self.tell_backlog();
             if self.cluster.wake() <= self.now() {
@@ -162,8 +166,9 @@ impl Driver {
             self.tell_lag();
             self.tell_copies();
             self.progress.is_behind.store(self.cluster.is_catching_up(), Ordering::Relaxed);
+            feed_paused_until.take_if(|until| self.members.has_links() || *until <= Instant::now());
             // Seldom: setting a timer takes a lock, and may wake another thread.
-            let wake = self.wake().into();
+            let wake = feed_paused_until.into_iter().fold(self.wake(), Instant::min).into();
             if timer.deadline() != wake {
                 timer.as_mut().reset(wake);
             }
@@ -215,11 +220,14 @@ impl Driver {
                     }
                     self.step(Event::Told { request, outcome });
                 }
-                notice = feed.recv() => match notice {
+                notice = feed.recv(), if feed_paused_until.is_none() => match notice {
                     Err(RecvError::Closed) => break WireError::Internal { detail: "its datastore is closed".to_owned() },
                     // The next round makes good what was missed.
                     Err(RecvError::Lagged(_)) => {}
-                    Ok(first) => self.applied(Some(first), &mut feed),
+                    Ok(first) => {
+                        self.applied(Some(first), &mut feed);
+                        feed_paused_until = (!self.members.has_links()).then(|| Instant::now() + UNLINKED_PAUSE);
+                    }
                 },
                 () = &mut timer => {}
             }

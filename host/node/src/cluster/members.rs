@@ -43,6 +43,10 @@ impl Members {
         self.links.values().map(|link| link.peer).collect()
     }
 
+    pub(super) fn has_links(&self) -> bool {
+        !self.links.is_empty()
+    }
+
     /// The newest link with a peer.
     pub(super) fn link_with(&self, peer: NodeId) -> Option<LinkId> {
         self.links.iter().rev().find(|(_, link)| link.peer == peer).map(|(id, _)| *id)
