@@ -46,7 +46,7 @@ struct Cli {
     /// Seconds of load for each run of the HTTP group.
     #[arg(long, default_value_t = 2)]
     seconds: u64,
-    /// Idle connections of the live group. It edits one document for every 20 of them.
+    /// Idle connections of the live group. The edits group edits one document for every 20 of them.
     #[arg(long, default_value = "10000")]
     connections: std::num::NonZeroUsize,
     /// Seconds of load of the expiry group.
@@ -75,6 +75,7 @@ enum Group {
     Claims,
     Cluster,
     Copies,
+    Edits,
     Expiry,
     Guest,
     History,
@@ -116,9 +117,12 @@ fn main() -> Result<()> {
         figures.extend(live::join::run(&product, cli.rounds).context("group join")?);
     }
     if wanted(Group::Live) {
-        figures.extend(
-            live::run(&product, cli.rounds, cli.seconds, cli.connections.get()).context("group live")?,
-        );
+        figures.extend(live::run(&product, cli.rounds, cli.connections.get()).context("group live")?);
+    }
+    if wanted(Group::Edits) {
+        let documents = cli.connections.get().div_ceil(20);
+        figures
+            .extend(live::edits::run(&product, cli.rounds, cli.seconds, documents).context("group edits")?);
     }
     if wanted(Group::Management) {
         figures.extend(management::run(&product, cli.rounds, cli.seconds).context("group management")?);

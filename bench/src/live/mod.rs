@@ -1,6 +1,7 @@
 //! Group `live`: held connections, beside the y-websocket server from npm, which stores nothing.
 
 mod clients;
+pub mod edits;
 pub mod join;
 pub mod saved;
 
@@ -14,12 +15,10 @@ use numax_harness::{Server, free_address};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
-use tokio::time::{interval, sleep};
+use tokio::time::sleep;
 
 /// Covers one round of keep-alives.
 const IDLE_TIME: Duration = Duration::from_secs(26);
-
-const KEYS_PER_SECOND: u32 = 5;
 
 /// Longer than the pause of a feed after an event.
 const PAUSE: Duration = Duration::from_millis(60);
@@ -33,18 +32,16 @@ struct Crowd {
     fan_out_ms: Vec<f64>,
 }
 
-pub fn run(product: &Product, rounds: usize, seconds: u64, connections: usize) -> Result<Vec<Figure>> {
+pub fn run(product: &Product, rounds: usize, connections: usize) -> Result<Vec<Figure>> {
     numax_os::process::raise_open_files();
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         let editors = crowd(&start(product, 1).await?.nodes[0], "/doc/all", connections, rounds).await?;
-        let (count, documents) = (editors.count, connections.div_ceil(20));
+        let count = editors.count;
         if count < connections {
             eprintln!("the node holds {count} of {connections} connections; raise `ulimit -Hn` for all");
         }
         let feeds = crowd(&start(product, 1).await?.nodes[0], "/feed", count, rounds).await?;
         let peer = crowd(&start_peer()?, "/doc/all", count, rounds).await?;
-        let edit = edit_cpu(&start(product, 1).await?.nodes[0], documents, rounds, seconds).await?;
-        let peer_edit = edit_cpu(&start_peer()?, documents, rounds, seconds).await?;
         let [key, todo] = across_nodes(&start(product, 3).await?, 30 * rounds).await?;
 
         let mut figures = Vec::new();
@@ -63,13 +60,6 @@ pub fn run(product: &Product, rounds: usize, seconds: u64, connections: usize) -
                 &peer.fan_out_ms,
             );
         }
-        add(
-            &format!("server CPU per edit, {documents} documents"),
-            "us",
-            &edit,
-            "y-websocket; target 1.0",
-            &peer_edit,
-        );
         add("an edit to another node's client, p99", "ms", &[key], "its target", &[50.0]);
         add("a todo to another node's client, p99", "ms", &[todo], "its target", &[500.0]);
         Ok(figures)
@@ -131,27 +121,6 @@ async fn crowd(server: &Server, path: &str, wanted: usize, rounds: usize) -> Res
         sleep(PAUSE).await;
     }
     Ok(Crowd { count, kib_each, idle_cpu, fan_out_ms })
-}
-
-/// Microseconds of server CPU for an edit. Each document has one typist and one listener.
-async fn edit_cpu(server: &Server, documents: usize, rounds: usize, seconds: u64) -> Result<Vec<f64>> {
-    let (mut clients, mut typists, mut runs) = (Clients::new(), Vec::new(), Vec::new());
-    for path in (0..documents).map(|number| format!("/doc/{number}")) {
-        ensure!(clients.listen(server.address, &path).await?, "the server is full; raise `ulimit -n`");
-        typists.push(clients.typist(server.address, &path).await?);
-    }
-    let rate = KEYS_PER_SECOND * documents as u32;
-    let edits = rate as usize * seconds as usize;
-    for _ in 0..rounds {
-        let (cpu, mut ticks) = (server.process.cpu_micros()?, interval(Duration::from_secs(1) / rate));
-        for edit in 0..edits {
-            ticks.tick().await;
-            typists[edit % documents].press_key().await?;
-        }
-        clients.wait(edits, Instant::now()).await?;
-        runs.push((server.process.cpu_micros()? - cpu) / edits as f64);
-    }
-    Ok(runs)
 }
 
 /// The p99 in milliseconds of a keystroke, and of a write that a feed reports.
