@@ -27,7 +27,7 @@ pub mod exports {
             /// Serves an ordinary request in one call, where `wasi:http` takes more than a dozen.
             ///
             /// A component exports this beside `wasi:http/incoming-handler`, and must serve the same app through both. The host calls it for a
-            /// request whose body has arrived completely and is at most `http.first_body` long. Other requests, and other hosts, use `wasi:http`.
+            /// request whose body has arrived completely and is shorter than `http.first_body`. Other requests, and other hosts, use `wasi:http`.
             ///
             /// Headers are bytes: a line `name:value` for each, and each line ends with a line feed. Nothing is escaped, so a guest must not
             /// pass a name or value with a line feed, nor a name with a colon.
