@@ -100,7 +100,7 @@ fn an_outage_is_reported_and_a_state_transfer_starts_a_new_snapshot() {
     let run = format!("run --data b --listen 127.0.0.1:0 --peer {peer} --snapshot-dir backups --history 20s");
     // The link changes in one step. If the folder were missing for a moment, the node would create another.
     let link_backups_to = |target: &str| {
-        numax_os::files::symlink(Path::new(target), &at.join("link")).unwrap();
+        numax_os::files::symlink(Path::new(target), at.join("link")).unwrap();
         fs::rename(at.join("link"), at.join("backups")).unwrap();
     };
     fs::create_dir(at.join("folder")).unwrap();
