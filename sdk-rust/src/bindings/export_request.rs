@@ -40,9 +40,11 @@ pub mod exports {
                 pub type ResponseOutparam = super::super::super::super::__with_name4::ResponseOutparam;
                 /// A complete response.
                 pub struct Response {
+                    /// The HTTP status code.
                     pub status: u16,
                     /// The host leaves out those that `wasi:http` does not accept. It adds `content-length` if that is missing.
                     pub headers: _rt::Vec<u8>,
+                    /// The whole body.
                     pub body: _rt::Vec<u8>,
                     /// The parameter `out`. Returning it saves the call that would drop it.
                     pub unused: ResponseOutparam,

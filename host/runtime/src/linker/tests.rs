@@ -26,10 +26,8 @@ fn functions_of_wit() -> BTreeMap<(String, String), BTreeSet<String>> {
             let full = format!("{}:{}/{name}", package.name.namespace, package.name.name);
             let unstable = matches!(interface.stability, Stability::Unstable { .. });
             // What guests export is not linked.
-            if Handler::ALL.iter().chain(&Handler::OTHERS).any(|handler| handler.interface() == full)
-                || name == "crdt-type"
-                || unstable
-            {
+            let mut exported = Handler::ALL.into_iter().chain(Handler::OTHERS).chain([Handler::Request]);
+            if exported.any(|handler| handler.interface() == full) || name == "crdt-type" || unstable {
                 continue;
             }
             let stable =

@@ -10,10 +10,12 @@ type ResponseOutparam = wasi_http_types.ResponseOutparam
 
 // A complete response.
 type Response struct {
+	// The HTTP status code.
 	Status uint16
 	// The host leaves out those that `wasi:http` does not accept. It adds `content-length` if that is missing.
 	Headers []uint8
-	Body    []uint8
+	// The whole body.
+	Body []uint8
 	// The parameter `out`. Returning it saves the call that would drop it.
 	Unused *wasi_http_types.ResponseOutparam
 }
