@@ -63,6 +63,11 @@ test('each WIT function has a heading', () => {
   }
 });
 
+test('a type of another package is named without a link', () => {
+  const { markdown } = hostApi().find((page) => page.source === 'wit/request-handler.md');
+  assert.match(markdown, /: `response-outparam` of `wasi:http\/types@[\d.]+`\./);
+});
+
 test('the settings page has every variable and module key, and tells defaults from placeholders', (t) => {
   const { markdown } = settings();
   const folder = folderWith(t, { 'bad.toml': '[[module]]\nzzzzzzzzzzzz = 1' });

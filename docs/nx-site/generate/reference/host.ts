@@ -58,7 +58,9 @@ function members(owner: string, body: string, needs: Map<string, string>): strin
     const [keyword, name] = capture(text, /^(?:(\w+) )?%?([\w-]+)/m, `a member of ${owner}`);
     if (keyword === 'use') {
       const used = capture(text, /\{(.*)\}/s, `an import of ${owner}`)[0].trim().split(/,\s*/);
-      imported.push(...used.map((type) => `[${code(type)}](${name}.md#${type})`));
+      // An interface of another package has no page here.
+      const foreign = /^use (\S+:\S+)\.\{/m.exec(text)?.[1];
+      imported.push(...used.map((type) => (foreign ? `${code(type)} of ${code(foreign)}` : `[${code(type)}](${name}.md#${type})`)));
     } else if (keyword) {
       types.push(blocks(`### ${name}`, docs, fence(STYLE, text)));
     } else {
