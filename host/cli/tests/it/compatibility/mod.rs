@@ -1,5 +1,6 @@
 //! What earlier releases wrote and offered still works. See `tests/fixtures/README.md`.
 
+mod app_data;
 mod data;
 mod interface;
 mod migration;
@@ -15,7 +16,7 @@ use std::process::Command;
 use tempfile::TempDir;
 
 /// The folders of `tests/fixtures`, oldest first.
-const RELEASES: [&str; 2] = ["0.2.0", "0.2.0-74d8e197"];
+const RELEASES: [&str; 3] = ["0.2.0", "0.2.0-74d8e197", "0.2.0-2f149aeb"];
 
 fn fixture(release: &str, name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures").join(release).join(name)
