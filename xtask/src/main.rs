@@ -10,6 +10,7 @@ mod demo;
 mod dependencies;
 mod dist;
 mod docs;
+mod drill;
 mod foreground;
 mod fuzz;
 mod gate;
@@ -56,6 +57,8 @@ enum Command {
     Chaos(chaos::Options),
     /// Run a cluster under load and faults for a long time, and check for lost writes and leaks.
     Soak(chaos::soak::Options),
+    /// Run random sequences of what the guides tell operators to do, and check that nothing is lost.
+    Drill(drill::Options),
     /// Fail if instruction counts, sync latency, throughput or memory are worse than in a base revision.
     Gate(gate::Options),
     /// Real nodes in network namespaces, under loss, delay and cuts: figures beside their bars. Needs root.
@@ -130,6 +133,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Test(options) => test::run(&options),
         Command::Chaos(options) => chaos::run(&options),
         Command::Soak(options) => chaos::soak::run(&options),
+        Command::Drill(options) => drill::run(&options),
         Command::Gate(options) => gate::run(&options),
         Command::Lan(options) => lan::run(&options),
         Command::Live(options) => live::run(&options),

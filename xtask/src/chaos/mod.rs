@@ -14,7 +14,7 @@ mod client;
 mod clock;
 mod history;
 mod nemesis;
-mod random;
+pub mod random;
 pub mod soak;
 
 use crate::cluster::{Node, State};

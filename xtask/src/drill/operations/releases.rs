@@ -1,0 +1,98 @@
+//! The deployment guide: releases, rollbacks and a new signing key.
+//!
+//! All versions share one component, so the nodes compile it once. They differ in the static file `/version`.
+
+use super::members;
+use crate::drill::Drill;
+use crate::drill::model::{RELEASE, Release};
+use crate::drill::nodes::Node;
+use anyhow::{Context, Result, ensure};
+
+const POLICY: &str = r#"[http]
+files = "app.public"
+[capabilities]
+counters = ["demo:*"]
+sets = ["demo:*"]
+network.serve = true
+"#;
+
+/// Creates the app's files and the signing key, whose id is in the variable `key`.
+pub fn create_app(drill: &mut Drill) -> Result<()> {
+    drill.run_command(r#"cp "$GUEST" app.wasm && mkdir app.public"#)?;
+    drill.run_command(&format!("cat >app.policy.toml <<END\n{POLICY}END"))?;
+    drill.cluster.script.capture("key", "numax policy keygen release.key")
+}
+
+/// Publishes a release, sometimes while a node is down.
+pub fn deploy(drill: &mut Drill) -> Result<()> {
+    if !drill.one_in(3) {
+        return publish(drill).map(drop);
+    }
+    let node = drill.pick_running()?;
+    drill.settle()?;
+    drill.cluster.stop(node)?;
+    let report = publish(drill)?;
+    ensure!(report.contains("unreachable"), "`deploy` does not say that {node} is down:\n{report}");
+    drill.cluster.start(node)
+}
+
+/// Publishes a new version through any running node, and returns what the command prints.
+pub fn publish(drill: &mut Drill) -> Result<String> {
+    let (node, writer, version) = (drill.pick_running()?, drill.pick_running()?, drill.model.next_number());
+    drill.run_command(&format!("echo {version} >app.public/version"))?;
+    let command = format!("numax deploy app.wasm --cluster --key release.key --watch 0 --node {node}");
+    let report = drill.under_writes(writer, |drill| drill.run_command(&command))?;
+    note_release(drill, node, &version.to_string(), &report)?;
+    Ok(report)
+}
+
+/// Goes back to the release before the current one. That may be refused if it is from before a new CA or key.
+pub fn rollback(drill: &mut Drill) -> Result<()> {
+    while drill.model.releases.len() < 2 {
+        publish(drill)?;
+    }
+    let (node, writer) = (drill.pick_running()?, drill.pick_running()?);
+    let target = drill.model.releases[drill.model.releases.len() - 2].clone();
+    let command = format!("numax rollback app --to {} --key release.key --node {node}", target.number);
+    let outcome = drill.under_writes(writer, |drill| drill.cluster.script.attempt(&command))?;
+    if !outcome.succeeded && target.trust_changes < drill.model.trust_changes {
+        return Ok(());
+    }
+    note_release(drill, node, &target.version, &outcome.require(&command)?)
+}
+
+/// Tells the model about a release. `report` has a line such as `release 2 of app … is active on 3 of 3 nodes`.
+fn note_release(drill: &mut Drill, node: Node, version: &str, report: &str) -> Result<()> {
+    let number =
+        report.lines().find_map(|line| line.strip_prefix("release ")?.split(' ').next()?.parse().ok());
+    let number = number.with_context(|| format!("the command names no release:\n{report}"))?;
+    let model = &mut drill.model;
+    let highest = model.releases.last().map_or(0, |release| release.number);
+    ensure!(number > highest, "the new release has the number {number}, after release {highest}");
+    model.releases.push(Release { number, version: version.to_owned(), trust_changes: model.trust_changes });
+    model.release_may_be_ignored = false;
+    model.data.record(RELEASE, Some(version), node, true);
+    Ok(())
+}
+
+/// Every node gets a new key in `trusted_keys`, in place of the old one.
+pub fn replace_key(drill: &mut Drill) -> Result<()> {
+    drill.cluster.script.capture("key", "rm release.key && numax policy keygen release.key")?;
+    members::restart_each(drill)?;
+    after_trust_change(drill)
+}
+
+/// The operator may add a node, which cannot verify the old release, and may remember to deploy again.
+pub fn after_trust_change(drill: &mut Drill) -> Result<()> {
+    drill.model.trust_changes += 1;
+    drill.model.release_may_be_ignored = true;
+    drill.settle()?;
+    if drill.one_in(3) {
+        members::add(drill)?;
+        drill.settle()?;
+    }
+    if drill.one_in(2) {
+        publish(drill)?;
+    }
+    Ok(())
+}
