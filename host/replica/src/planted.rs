@@ -138,6 +138,9 @@ mod forgetful {
         fn sync(&self) -> Result<(), DiskError> {
             if self.1.sync { Ok(()) } else { self.0.sync() }
         }
+        fn rewrite_from(&self, offset: u64) -> Result<(), DiskError> {
+            self.0.rewrite_from(offset)
+        }
         fn truncate(&self, len: u64) -> Result<(), DiskError> {
             if self.1.truncate { Ok(()) } else { self.0.truncate(len) }
         }

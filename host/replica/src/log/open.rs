@@ -64,8 +64,7 @@ pub(crate) fn open(
     if last.end != synced {
         match write_anew(&disk, &last) {
             Ok(file) => last.file = file,
-            // Reads go on on a full disk. Nothing builds on a log that takes no writes.
-            Err(LogError::Disk(error @ DiskError::NoSpace { .. })) => unproven = Some(error),
+            Err(LogError::Disk(DiskError::NoSpace { .. })) => unproven = sync_in_place(&disk, &last, synced)?,
             Err(error) => return Err(error.into()),
         }
     }
@@ -96,7 +95,7 @@ pub(crate) fn open(
     let before = found.into_iter().map(|part| Arc::new(part.segment)).collect();
     let mut log = finish(disk, before, last.segment, last.file, segment_bytes, Some(end));
     if let Some(error) = unproven {
-        log.give_up(&format!("cannot copy the end of the log to recover from a crash: {error}"));
+        log.give_up(&format!("cannot rewrite the end of the log to recover from a crash: {error}"));
     }
     Ok(log)
 }
@@ -139,6 +138,21 @@ fn write_anew(disk: &Arc<dyn Disk>, part: &Found) -> Result<Arc<dyn DiskFile>, L
     disk.rename(&copy, &name)?;
     disk.sync_dir(DIR)?;
     Ok(file)
+}
+
+/// Makes the end of the log durable on a disk that has no room for a copy of its last segment.
+///
+/// A full copy-on-write file system cannot even overwrite. The segment is then only synced, and the returned error makes the log
+/// read-only, so that reads continue.
+fn sync_in_place(disk: &Arc<dyn Disk>, part: &Found, synced: u64) -> Result<Option<DiskError>, LogError> {
+    let unproven = match part.file.rewrite_from(synced.saturating_sub(part.segment.start)) {
+        Ok(()) => None,
+        Err(error @ DiskError::NoSpace { .. }) => Some(error),
+        Err(error) => return Err(error.into()),
+    };
+    part.file.sync()?;
+    disk.sync_dir(DIR)?;
+    Ok(unproven)
 }
 
 fn copy_synced(part: &Found, file: &dyn DiskFile) -> Result<(), LogError> {
@@ -187,6 +201,7 @@ fn finish(
         reserved: 0,
         buffer: Vec::new(),
         segment_bytes,
+        is_sealed: false,
         says_synced: true,
         broken: None,
         syncs: Arc::new(Syncs::new(end)),

@@ -68,6 +68,9 @@ impl DiskFile for Held<dyn DiskFile> {
         self.1.pass();
         self.0.sync()
     }
+    fn rewrite_from(&self, offset: u64) -> Result<(), DiskError> {
+        self.0.rewrite_from(offset)
+    }
     fn truncate(&self, len: u64) -> Result<(), DiskError> {
         self.0.truncate(len)
     }

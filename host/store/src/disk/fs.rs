@@ -2,7 +2,7 @@
 
 use std::{
     fs::{self, File, OpenOptions},
-    io::{self, ErrorKind, Write},
+    io::{self, ErrorKind, Seek, SeekFrom, Write},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -181,6 +181,19 @@ impl DiskFile for FsFile {
     fn sync(&self) -> Result<(), DiskError> {
         // fdatasync: it writes the file's length too, but not its times.
         self.file.sync_data().map_err(failed("syncing", &self.path))
+    }
+
+    fn rewrite_from(&self, mut offset: u64) -> Result<(), DiskError> {
+        // The open file appends, wherever its position is.
+        let mut file = File::options().write(true).open(&self.path).map_err(failed("opening", &self.path))?;
+        file.seek(SeekFrom::Start(offset)).map_err(failed("rewriting", &self.path))?;
+        while let bytes = self.read_at(offset, 1 << 20)?
+            && !bytes.is_empty()
+        {
+            file.write_all(&bytes).map_err(failed("rewriting", &self.path))?;
+            offset += bytes.len() as u64;
+        }
+        Ok(())
     }
 
     fn truncate(&self, len: u64) -> Result<(), DiskError> {

@@ -44,7 +44,7 @@ struct File {
     base: usize,
     /// Durable bytes that a truncation cut off and that the next sync forgets.
     old_tail: Vec<u8>,
-    /// A sync failed: bytes from here on never become durable, unless they are cut off and appended again.
+    /// A sync failed: bytes from here on never become durable, unless they are written again.
     doomed_from: Option<usize>,
 }
 
@@ -366,6 +366,13 @@ impl DiskFile for MemFile {
             file.sync();
         })?;
         if fails { Err(sync_failed(&self.name)) } else { Ok(()) }
+    }
+
+    fn rewrite_from(&self, offset: u64) -> Result<(), DiskError> {
+        let mut state = self.disk.begin()?;
+        self.with(&mut state, |file| {
+            file.doomed_from = file.doomed_from.filter(|from| (*from as u64) < offset)
+        })
     }
 
     fn truncate(&self, len: u64) -> Result<(), DiskError> {

@@ -92,6 +92,13 @@ pub trait DiskFile: Send + Sync {
     /// See [`DiskError`]. After an error nobody knows what reached the disk: the caller must not append on.
     fn sync(&self) -> Result<(), DiskError>;
 
+    /// Writes the bytes from an offset on again, in place, so that the next [`sync`](Self::sync) covers them even if an earlier
+    /// one has failed.
+    ///
+    /// # Errors
+    /// [`DiskError::NoSpace`] only on a full copy-on-write file system. The content of the file never changes.
+    fn rewrite_from(&self, offset: u64) -> Result<(), DiskError>;
+
     /// Cuts the file to a length. Durable after `sync`.
     ///
     /// # Errors
