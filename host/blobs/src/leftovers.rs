@@ -2,7 +2,7 @@
 //!
 //! These rules are local. The caller decides whether a manifest can still arrive from another node.
 
-use numax_crdt::{Key, Kind, NodeId, Origin, Range};
+use numax_crdt::{Dot, Key, Kind, NodeId, Origin, Range};
 use numax_replica::{Draft, DraftError, Replica, UploadMarker};
 
 use crate::{batches, manifest::MANIFEST_ROW, read::uploads_in_use};
@@ -55,7 +55,7 @@ fn leftovers_among(draft: &mut Draft, markers: Vec<UploadMarker>) -> Result<Vec<
     let mut found = Vec::new();
     for marker in markers {
         if !is_used(draft, &marker)
-            && let Some(origin) = draft.upload_origin(marker.id)?
+            && let Some(Dot { origin, .. }) = draft.upload_batch(marker.id)?
         {
             found.push(Leftover { marker, origin });
         }
@@ -64,7 +64,7 @@ fn leftovers_among(draft: &mut Draft, markers: Vec<UploadMarker>) -> Result<Vec<
 }
 
 /// An upload counts as used if that cannot be decided, as for a kind or a format of a later release.
-fn is_used(draft: &mut Draft, UploadMarker { id, kind, key }: &UploadMarker) -> bool {
+pub(crate) fn is_used(draft: &mut Draft, UploadMarker { id, kind, key }: &UploadMarker) -> bool {
     match *kind {
         Kind::BLOB_CHUNKS => uploads_in_use(draft, key).map_or(true, |uploads| uploads.contains(id)),
         Kind::DOC_SEGMENTS => draft.text_has_upload(key, *id).unwrap_or(true),

@@ -10,11 +10,13 @@ mod batches;
 mod leftovers;
 mod manifest;
 mod read;
+mod stored;
 mod sweep;
 mod upload;
 
 pub use leftovers::{Leftover, find_leftovers};
 pub use manifest::{MANIFEST_ROW, Manifest};
 pub use read::{read, read_rows, replaced, stat, stat_rows};
+pub use stored::StoredUpload;
 pub use sweep::{Sweep, TurnGuard, remove_file};
 pub use upload::{CHUNK_SIZE, Chunk, MAX_FILE, Upload, check_content_type};

@@ -183,6 +183,15 @@ pub trait KvBackend: KvRead {
     /// See [`KvError`].
     fn view(&self) -> Result<Arc<dyn KvRead>, KvError>;
 
+    /// Returns free pages to the file system without copying the rows, so it works on a nearly full disk. Reads and commits wait
+    /// meanwhile. An engine that cannot do this does nothing.
+    ///
+    /// # Errors
+    /// [`KvError::Busy`] while a view is open. Otherwise as [`sync`](Self::sync).
+    fn compact(&self) -> Result<(), KvError> {
+        Ok(())
+    }
+
     /// Bytes on disk, 0 when there is none. May be stale.
     fn disk_bytes(&self) -> u64;
 
@@ -268,7 +277,7 @@ pub enum KvError {
         /// The directory.
         path: String,
     },
-    /// See [`Generations::rewrite`](crate::Generations::rewrite).
+    /// See [`Generations::rewrite`](crate::Generations::rewrite) and [`KvBackend::compact`].
     #[error("the rows are changing faster than they can be copied")]
     Busy,
     /// The engine was closed, or crashed by a test.

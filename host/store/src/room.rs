@@ -4,7 +4,8 @@
 //! writes stop **before** the disk is full: new batches below the [`Reserve`], rows on their way to the engine below
 //! half of it. The half between is what the engine needs for rows that are in the log already, and for its own work on
 //! them; once they are there, segments of the log can go and make room. Where more rows wait than
-//! that half holds, batches stop earlier: a log that took the room of their flush could never be trimmed.
+//! that half holds, batches stop earlier: a log that took the room of their flush could never be trimmed. Batches that only
+//! remove data may use three eighths of the reserve, because they are how a full disk gets room again.
 //!
 //! Somebody else may fill the disk all the same, and an engine needs some room to be opened. For that a file without
 //! content, the **ballast**, takes a quarter of the reserve. It is given up when a datastore is opened on a disk that is
@@ -44,6 +45,8 @@ impl Default for Reserve {
 pub enum Use {
     /// New batches.
     Batches,
+    /// New batches that only remove data.
+    Removals,
     /// Rows of batches that the log holds.
     Rows,
 }
@@ -99,6 +102,7 @@ impl Room {
         let kept = match what {
             // A quarter more than the flush asks for, or any byte that is taken before it begins would keep it out.
             Use::Batches => for_rows.saturating_add(reserve / 4).max(reserve),
+            Use::Removals => for_rows.saturating_add(reserve / 8),
             Use::Rows => for_rows,
         };
         if space.free < kept { Err(Low { free: space.free, kept }) } else { Ok(()) }

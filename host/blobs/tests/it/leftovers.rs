@@ -1,7 +1,7 @@
 //! What clean-up removes, and what it must keep.
 
-use numax_blobs::{CHUNK_SIZE, find_leftovers};
-use numax_crdt::Kind;
+use numax_blobs::{CHUNK_SIZE, StoredUpload, find_leftovers, remove_file};
+use numax_crdt::{Kind, Range};
 use numax_yjs::{Piece, Upload};
 use yrs::{Doc, Map, Transact};
 
@@ -21,6 +21,32 @@ async fn an_upload_is_kept_while_it_runs_and_after_its_manifest_has_arrived() {
     assert!(!remote.remove(&peer.replica).await.unwrap());
     assert!(peer.get("file") == Some(bytes));
     assert_eq!(find_leftovers(&peer.replica).await.unwrap(), []);
+}
+
+#[tokio::test]
+async fn a_node_that_is_behind_removes_only_the_chunks_that_its_peer_has_removed() {
+    let (node, peer, bytes) = (Node::new(1), Node::new(2), content(1, 9 * CHUNK_SIZE));
+    peer.put("kept", &bytes).await;
+    node.pull(&peer).await;
+    node.put("unsent", &bytes).await;
+    peer.put("deleted", &bytes).await;
+    remove_file(&peer.replica, key("deleted")).await.unwrap();
+    // The node has room for only a part of the file at a time.
+    for _ in 0..2 {
+        for _ in 0..4 {
+            node.pull_one(&peer).await;
+        }
+        for upload in StoredUpload::list(&node.replica, Range::default()).await.unwrap().items {
+            let is_removed = upload.is_removed(&peer.replica).await.unwrap();
+            assert_eq!(is_removed, upload.key == key("deleted"));
+            assert!(!is_removed || upload.remove_chunks(&node.replica).await.unwrap());
+        }
+        assert_eq!(node.chunks("deleted"), 0);
+    }
+    node.pull(&peer).await;
+    peer.pull(&node).await;
+    assert_eq!(node.replica.state_hash().unwrap(), peer.replica.state_hash().unwrap());
+    assert_eq!((node.markers(), node.chunks("deleted"), node.get("kept")), (2, 0, Some(bytes)));
 }
 
 #[tokio::test]

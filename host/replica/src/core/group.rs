@@ -49,6 +49,13 @@ pub enum Request {
     Page(Box<super::Prepared>),
 }
 
+impl Request {
+    /// Whether it may use the disk's reserve.
+    fn only_removes(&self) -> bool {
+        matches!(self, Self::Commit(batch) if batch.only_removes())
+    }
+}
+
 /// The outcome of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Response {
@@ -83,6 +90,8 @@ pub(super) struct Group {
     pub local: Option<(u64, u64)>,
     /// Bytes of rows that were read for batches of peers, and some for each of their operations.
     pub read_for_peers: usize,
+    /// All its requests only remove data.
+    only_removes: bool,
 }
 
 /// A group before a request.
@@ -107,8 +116,13 @@ impl Core {
         if requests.iter().any(|request| matches!(request, Request::Peer(Ask::AbandonTransfer))) {
             self.abandon_transfer();
         }
-        if let Err(error) = self.writable() {
-            return failed(error);
+        let only_removes = count > 0 && requests.iter().all(Request::only_removes);
+        match self.admit(only_removes) {
+            Err(error) if !only_removes && requests.iter().any(Request::only_removes) => {
+                return self.run_removals(requests, &error, now_ms);
+            }
+            Err(error) => return failed(error),
+            Ok(()) => {}
         }
         let knows = self.incoming.as_ref().map_or(&self.now.vector, |incoming| &incoming.rows.vector);
         let frames = match self.log.begin(knows) {
@@ -125,6 +139,7 @@ impl Core {
             holds: Vec::new(),
             local: None,
             read_for_peers: 0,
+            only_removes,
         };
         self.thin_out(&mut group, now_ms);
         let mut results = Vec::with_capacity(count);
@@ -154,7 +169,7 @@ impl Core {
                 self.refused(error)
             }));
         }
-        if let Err(error) = self.append(&group.frames)
+        if let Err(error) = self.append(&group)
             && !self.config.has_bug(Planted::AnsweredAnyway)
         {
             self.abandon();
@@ -171,6 +186,18 @@ impl Core {
         GroupOutcome { results, applied }
     }
 
+    /// Commits the removals of a group that was refused. The other requests get its error.
+    fn run_removals(&mut self, requests: Vec<Request>, error: &CommitError, now_ms: u64) -> GroupOutcome {
+        let is_removal = Vec::from_iter(requests.iter().map(Request::only_removes));
+        let removals = requests.into_iter().filter(Request::only_removes).collect();
+        let GroupOutcome { results, applied } = self.run_group(removals, now_ms);
+        let mut results = results.into_iter();
+        let result = |is_removal: bool| {
+            is_removal.then(|| results.next()).flatten().unwrap_or_else(|| Err(error.clone()))
+        };
+        GroupOutcome { results: is_removal.into_iter().map(result).collect(), applied }
+    }
+
     /// Does a step of a state transfer.
     fn transfer(&mut self, step: Request, applied: &mut Vec<Arc<Applied>>) -> Result<(), CoreError> {
         match step {
@@ -185,18 +212,31 @@ impl Core {
 
     /// Whether the datastore takes writes.
     pub(super) fn writable(&mut self) -> Result<(), CommitError> {
+        self.admit(false)
+    }
+
+    /// Whether the datastore takes a group. One that only removes data needs less free space.
+    fn admit(&mut self, only_removes: bool) -> Result<(), CommitError> {
         if let Some(reason) = self.log.broken() {
             return Err(CommitError::ReadOnly(reason.to_string()));
         }
-        let room = self.disk.check_room(self.unwritten_bytes());
+        let rows = self.unwritten_bytes();
+        let room = self.disk.check_room(rows);
         self.low.note(room);
-        room.map_err(no_room)?;
+        room.or_else(|low| self.admit_to_reserve(low, only_removes, rows))?;
         match self.flushed.failure() {
             Some(reason) if self.lag_bytes() > self.config.max_lag_bytes => Err(CommitError::Unavailable(
                 format!("cannot write to the storage engine, and the log is too far ahead of it: {reason}"),
             )),
             _ => Ok(()),
         }
+    }
+
+    /// Decides about a group for which the disk has no room outside its reserve.
+    fn admit_to_reserve(&mut self, low: Low, only_removes: bool, rows: u64) -> Result<(), CommitError> {
+        let room = if only_removes { self.disk.check_room_for_removals(rows) } else { Err(low) };
+        self.low.refusals += u64::from(room.is_err());
+        room.map_err(no_room)
     }
 
     /// The error of a request that failed.
@@ -248,23 +288,22 @@ impl Core {
     }
 
     /// Refuses a large batch that would not fit, before it fails its whole group.
-    fn has_room_for(&self, group: &Group, batch: &LocalBatch) -> Result<(), CoreError> {
-        if batch.bytes() < LARGE_BATCH {
-            Ok(())
-        } else {
-            self.check_room(&group.frames, batch.bytes() as u64)
-        }
+    fn has_room_for(&mut self, group: &Group, batch: &LocalBatch) -> Result<(), CoreError> {
+        if batch.bytes() < LARGE_BATCH { Ok(()) } else { self.check_room(group, batch.bytes() as u64) }
     }
 
     /// Whether the rows of a group could be flushed, with so many bytes more in it. A group may be larger than the reserve.
-    fn check_room(&self, frames: &Frames, more: u64) -> Result<(), CoreError> {
+    fn check_room(&mut self, group: &Group, more: u64) -> Result<(), CoreError> {
         let rows = self.unwritten_bytes() + self.now.staging.written_bytes() + more;
-        let logged = frames.end().saturating_sub(self.log.end()) + more;
+        let logged = group.frames.end().saturating_sub(self.log.end()) + more;
         // Rows are taken to need twice their bytes, and frames need theirs once.
-        self.disk.check_room(rows + logged / 2).map_err(|low| CoreError::Refused(no_room(low)))
+        let rows = rows + logged / 2;
+        let room = self.disk.check_room(rows);
+        room.or_else(|low| self.admit_to_reserve(low, group.only_removes, rows)).map_err(CoreError::Refused)
     }
 
-    fn append(&mut self, frames: &Frames) -> Result<(), CoreError> {
+    fn append(&mut self, group: &Group) -> Result<(), CoreError> {
+        let frames = &group.frames;
         self.now.stage_heads()?;
         if let Some(incoming) = &mut self.incoming {
             incoming.rows.stage_heads()?;
@@ -272,7 +311,7 @@ impl Core {
         if frames.is_empty() {
             return Ok(());
         }
-        self.check_room(frames, 0)?;
+        self.check_room(group, 0)?;
         let appended = self.log.append(frames, self.config.durability == Durability::None);
         if appended.is_err() {
             // Some of it may be in the file after a restart, so its dots must not be used again.

@@ -10,8 +10,8 @@ use numax_crdt::{Key, family::text::Fold};
 use numax_store::{DiskError, KvError};
 
 use super::{
-    Core, FlushJob, FlushOutcome, FoldJob, Read, ReadJob, ReclaimJob, Reclaimed, Request, Response, SaveJob,
-    SyncJob, Told,
+    CompactJob, Core, FlushJob, FlushOutcome, FoldJob, Read, ReadJob, ReclaimJob, Reclaimed, Request,
+    Response, SaveJob, SyncJob, Told,
 };
 use crate::{applied::Applied, config::Durability, error::CommitError};
 
@@ -67,6 +67,8 @@ pub enum Job {
     Save(SaveJob),
     /// See [`ReclaimJob`]. Takes long too.
     Reclaim(ReclaimJob),
+    /// See [`CompactJob`]. Takes long too.
+    Compact(CompactJob),
 }
 
 /// What came of a job.
@@ -83,6 +85,8 @@ pub enum Done {
     Save(Result<(), KvError>),
     /// Rows are counted and perhaps rewritten, or not.
     Reclaim(Result<Reclaimed, KvError>),
+    /// The engine's files are compacted, or not.
+    Compact(Result<(), KvError>),
 }
 
 impl Job {
@@ -98,6 +102,7 @@ impl Job {
             Self::Read(job) => Done::Read(job()),
             Self::Save(job) => Done::Save(job.run()),
             Self::Reclaim(job) => Done::Reclaim(job.run()),
+            Self::Compact(job) => Done::Compact(job.run()),
         }
     }
 }
@@ -262,6 +267,11 @@ impl Machine {
                 // The next flush trims the log to its new target, and renews the checkpoint.
                 self.unflushed = true;
             }
+            Event::Done(Done::Compact(result)) => {
+                // The checkpoint that lets the log be trimmed must begin before new batches take its room.
+                (self.unflushed, self.urgent) = (true, self.urgent || result.is_ok());
+                self.core.finish_compaction(result, now);
+            }
             Event::Hurry => (self.unflushed, self.urgent) = (true, true),
         }
         self.core.note_crowding();
@@ -295,13 +305,16 @@ impl Machine {
     fn flushed(&mut self, now: u64, effects: &mut Effects) {
         self.flushes += 1;
         self.core.note_peak();
-        effects.job =
-            self.core.tidy(now).map(Job::Save).or_else(|| self.core.begin_reclaim(now).map(Job::Reclaim));
+        self.core.note_deletions(now);
+        effects.job = (self.core.tidy(now).map(Job::Save))
+            .or_else(|| self.core.begin_compaction(now).map(Job::Compact))
+            .or_else(|| self.core.begin_reclaim(now).map(Job::Reclaim));
         self.unflushed = self.core.lag_bytes() > 0
             || self.core.flushed.is_unsynced
             || self.core.unflushed_rows() > 0
             || self.core.waits_for_engine();
-        let look = self.core.saved.next_look(now).into_iter().chain(self.core.reclaim_at()).min();
+        let look = [self.core.saved.next_look(now), self.core.reclaim_at(), self.core.compact_at()];
+        let look = look.into_iter().flatten().min();
         let look = look.and_then(|at| self.flush.by(at));
         effects.times.extend(look.map(|at| (Task::Flush, at)));
     }

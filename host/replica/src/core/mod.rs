@@ -9,14 +9,16 @@
 //! - `group`, `local`, `ingest`: what is written here, and what comes from peers;
 //! - `durable`: what may leave this node, and rolling back after a failed sync;
 //! - `flush`, `open`, `replay`, `recover`: moving rows to the engine, and recovering them from the log;
-//! - `read`, `stored`: for peers; `give`, `receive`, `page`, `abridge`: state transfer; `tidy`: trimming the log;
-//! - `reclaim`: freeing the disk space of deleted rows;
+//! - `read`, `stored`: for peers; `give`, `receive`, `page`, `abridge`: state transfer; `tidy`, `age`: trimming the log;
+//! - `reclaim`, `compact`: freeing the disk space of deleted rows;
 //! - `fold`: compacting texts; `seed`: writing rows that come from no log;
 //! - `past`, `rebuild`: for tools that read earlier states;
 //! - `machine`: when all this happens.
 
 mod abridge;
+mod age;
 mod clocks;
+mod compact;
 mod durable;
 mod flush;
 mod fold;
@@ -55,6 +57,7 @@ use numax_crdt::{Dot, HlcClock, Key, Origin, VersionVector};
 use numax_store::{Disk, Generations, KvBackend};
 
 pub use clocks::Clocks;
+pub use compact::CompactJob;
 pub use flush::{FlushJob, FlushOutcome, SyncJob};
 pub use fold::FoldJob;
 pub use group::{GroupOutcome, Request, Response};
@@ -141,6 +144,7 @@ pub struct Core {
     giving: give::Giving,
     saved: tidy::Saved,
     reclaim: reclaim::Reclaim,
+    compaction: compact::Compaction,
     /// The text whose fold was begun last.
     folded_last: Key,
 }
@@ -208,6 +212,11 @@ impl Core {
         // Readiness depends on the troubles that refuse writes, so they come first.
         let may_write = matches!(fails, None | Some(Trouble::EngineFails));
         if may_write && self.is_distrusted() { Some(Trouble::RowsDamaged) } else { fails }
+    }
+
+    /// How often a write was refused for lack of disk space.
+    pub(crate) fn refusals_for_space(&self) -> u64 {
+        self.low.refusals
     }
 
     /// Its disk.

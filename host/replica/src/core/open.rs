@@ -110,6 +110,7 @@ impl Core {
             giving: Giving::default(),
             saved: Saved::default(),
             reclaim: Default::default(),
+            compaction: Default::default(),
             folded_last: numax_crdt::Key::EMPTY,
         };
         core.advertise_anew();

@@ -15,7 +15,7 @@ use numax_store::{Generations, KvError, KvRead, total_footprint};
 use super::Core;
 
 /// Fewer deleted bytes are not worth the syncs of a rewrite.
-const MIN_DELETED_BYTES: u64 = 1 << 20;
+pub(super) const MIN_DELETED_BYTES: u64 = 1 << 20;
 /// The pause after a job, so that a queue that fills and drains is not rewritten with each flush.
 const PAUSE_MS: u64 = 5_000;
 /// The pause after a failure is at least this long, and at least [`RETRY_FACTOR`] times as long as the attempt.
@@ -44,6 +44,10 @@ struct Running {
 }
 
 impl Reclaim {
+    pub(super) fn is_running(&self) -> bool {
+        self.running.is_some()
+    }
+
     /// A state transfer has replaced the rows.
     pub(super) fn forget(&mut self) {
         (self.base_bytes, self.peak_bytes, self.retry_at_ms) = (None, 0, 0);
@@ -109,7 +113,10 @@ impl Core {
 
     /// When a job should begin, if one is needed and nothing but time is in its way.
     pub(super) fn reclaim_at(&self) -> Option<u64> {
-        let is_busy = self.reclaim.running.is_some() || self.saved.is_saving() || self.incoming.is_some();
+        let is_busy = self.reclaim.is_running()
+            || self.compaction.is_running
+            || self.saved.is_saving()
+            || self.incoming.is_some();
         let is_failing = self.is_broken() || self.flush_failure().is_some() || self.now.shared.has_damage();
         if is_busy || is_failing || self.is_deterministic() {
             return None;

@@ -66,7 +66,9 @@ pub(super) struct Saved {
     /// No copy begins before this time.
     rests: u64,
     /// The log position from which a reader has not copied the log yet.
-    hold: Option<u64>,
+    pub hold: Option<u64>,
+    /// The log before this position is too old to keep.
+    pub expired: u64,
     /// Ends a copy that is being made.
     stop: Arc<AtomicBool>,
 }
@@ -81,6 +83,11 @@ impl Saved {
     /// Asks for a new checkpoint, to free the space of deleted rows.
     pub(super) fn renew(&mut self) {
         self.is_oversized = true;
+    }
+
+    /// Space was freed, so a checkpoint that did not fit is tried again at once.
+    pub(super) fn retry(&mut self) {
+        self.rests = 0;
     }
 
     /// Whether a checkpoint is being made.
@@ -206,7 +213,7 @@ impl Core {
     }
 
     /// Keeps the log from a position on, for a reader that has yet to copy it. `None` releases the log. The hold is ignored while it
-    /// would keep more than 1 GiB beyond the budget, or more than the disk has room for.
+    /// would keep more than 1 GiB beyond the budget, or more than the disk has room for, but never for [age](Self::expire_log).
     pub fn hold_log(&mut self, from: Option<u64>) {
         self.saved.hold = from;
     }
@@ -229,7 +236,9 @@ impl Core {
         let spare = if is_stuck { self.generations.spare().max(1) } else { u64::MAX };
         self.now.shared.set_scarcity((SCARCE / spare).clamp(1, MAX_SCARCITY));
         let is_short = bytes <= self.config.op_log_budget.saturating_add(self.config.segment_bytes);
-        if self.is_broken() || is_short && !self.saved.is_crowded && !self.wants_checkpoint(copy_fits) {
+        let expired = self.expired_boundary();
+        let is_fine = is_short && !self.saved.is_crowded && expired.is_none();
+        if self.is_broken() || is_fine && !self.wants_checkpoint(copy_fits) {
             self.saved.is_overdue = false;
             return None;
         }
@@ -267,15 +276,18 @@ impl Core {
         {
             (budget, until) = (budget.max(held), until.min(hold));
         }
-        if let Err(error) = self.log.trim(until, budget, self.config.has_bug(Planted::BareTrim)) {
+        let bare = self.config.has_bug(Planted::BareTrim);
+        let by_age = self.log.trim(until.min(expired.unwrap_or(0)), 0, bare);
+        if let Err(error) = by_age.and_then(|_| self.log.trim(until, budget, bare)) {
             tracing::warn!(%error, "the log cannot be trimmed");
             return None;
         }
         let is_enough = self.log.bytes() <= budget.saturating_add(self.config.segment_bytes)
             || self.saved.position.max(self.saved.verified) >= Some(self.log.end());
-        let is_wanted = !is_enough || self.wants_checkpoint(copy_fits);
+        let is_outdated = self.saved.position.max(self.saved.verified) < expired;
+        let is_wanted = !is_enough || is_outdated || self.wants_checkpoint(copy_fits);
         self.saved.is_overdue &= is_wanted;
-        if !is_wanted || self.saved.saving || now_ms < self.saved.rests {
+        if !is_wanted || self.saved.saving || self.compaction.is_running || now_ms < self.saved.rests {
             return None;
         }
         let rows = self.now.shared.engine().view();

@@ -171,6 +171,12 @@ impl LocalBatch {
         self.ops.is_empty() && self.local.is_empty()
     }
 
+    /// Whether it stores no value, and only removes some.
+    pub(crate) fn only_removes(&self) -> bool {
+        self.ops.iter().all(|op| matches!(op.what, What::Row { put: None, .. }))
+            && self.local.iter().all(|(_, value)| value.is_none())
+    }
+
     /// How many writes it holds, replicated and node-local ones.
     pub fn len(&self) -> usize {
         self.ops.len() + self.local.len()

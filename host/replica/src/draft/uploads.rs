@@ -1,7 +1,7 @@
 //! The markers and content rows of [uploads](crate::uploads).
 
 use bytes::Bytes;
-use numax_crdt::{Key, Kind, Origin, Range};
+use numax_crdt::{Dot, Key, Kind, Range};
 use numax_yjs::Piece;
 
 use super::{Draft, DraftError, Page, RowWrite, Takes};
@@ -52,13 +52,13 @@ impl Draft {
         Ok(Page { items, next: page.next })
     }
 
-    /// The origin that wrote the committed marker of an upload.
+    /// The batch that wrote the committed marker of an upload.
     ///
     /// # Errors
     /// See [`DraftError`].
-    pub fn upload_origin(&mut self, id: UploadId) -> Result<Option<Origin>, DraftError> {
+    pub fn upload_batch(&mut self, id: UploadId) -> Result<Option<Dot>, DraftError> {
         let writes = self.as_system(|draft| draft.named_writes(Kind::BLOB_CHUNKS, &markers()?, &id.0))?;
-        Ok(writes.first().map(|write| write.dot.origin))
+        Ok(writes.first().map(|write| write.dot))
     }
 
     /// Removes some content rows of an upload, and its marker with the last of them. Returns whether those were the last.
@@ -67,15 +67,24 @@ impl Draft {
     /// # Errors
     /// See [`DraftError`].
     pub fn upload_remove_some(&mut self, marker: &UploadMarker) -> Result<bool, DraftError> {
+        let is_last = self.upload_remove_content(marker)?;
+        if is_last {
+            self.upload_unmark(marker.id)?;
+        }
+        Ok(is_last)
+    }
+
+    /// Like [`upload_remove_some`](Self::upload_remove_some), but leaves the marker.
+    ///
+    /// # Errors
+    /// See [`DraftError`].
+    pub fn upload_remove_content(&mut self, marker: &UploadMarker) -> Result<bool, DraftError> {
         let rows = Range::default().within(&marker.id.row_prefix());
         self.as_system(|draft| {
             let page = draft.row_entries(marker.kind, &marker.key, &rows, REMOVED_ROWS)?;
             for (name, value) in &page.items {
                 let removal = RowWrite { takes: Takes::All, put: None, replaces: value.len() };
                 draft.row_write(marker.kind, &marker.key, name, removal)?;
-            }
-            if page.next.is_none() {
-                draft.upload_unmark(marker.id)?;
             }
             Ok(page.next.is_none())
         })

@@ -57,6 +57,8 @@ pub(crate) struct Log {
     /// Records that wait in memory; their frames are made for their positions.
     pub(super) buffer: Vec<u8>,
     pub(super) segment_bytes: u64,
+    /// The last segment takes no more records. A failed rotation may have left a file at its end, which only a retry replaces.
+    pub(super) is_sealed: bool,
     /// Groups say how much before them is synced. That is another number each time a run is repeated.
     pub(crate) says_synced: bool,
     /// Why the log takes no more writes.
@@ -152,11 +154,17 @@ impl Log {
 
     /// Begins a group: starts a new segment if the last one is full. `vector` is everything known so far.
     pub(crate) fn begin(&mut self, vector: &VersionVector) -> Result<Frames, LogError> {
-        if self.end - self.start >= self.segment_bytes {
+        if self.is_sealed || self.end - self.start >= self.segment_bytes {
             self.rotate(vector)?;
         }
         let unsynced = self.says_synced.then(|| self.end.saturating_sub(self.synced()));
         Ok(Frames { base: self.end, bytes: std::mem::take(&mut self.spare), records: 0, unsynced })
+    }
+
+    /// Starts a new segment if the last one has records, so that they can be trimmed. `vector` is everything known so far.
+    pub(crate) fn seal(&mut self, vector: &VersionVector) -> Result<(), LogError> {
+        self.is_sealed = self.reader.segments().last().is_some_and(|last| last.first < self.end);
+        if self.is_sealed { self.rotate(vector) } else { Ok(()) }
     }
 
     /// Writes a group as a whole, or changes nothing. With `buffered` it may stay in memory for now.
@@ -251,6 +259,7 @@ impl Log {
         self.syncs.reached(segment.first);
         self.sync_begun = segment.first;
         self.reserved = 0;
+        self.is_sealed = false;
         self.reader.push_segment(segment);
         // All of it is synced.
         self.expose(self.written);

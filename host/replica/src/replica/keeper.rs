@@ -3,6 +3,7 @@
 use std::{
     sync::{
         Arc, PoisonError,
+        atomic::Ordering,
         mpsc::{Receiver, RecvTimeoutError},
     },
     thread,
@@ -61,6 +62,7 @@ impl Inner {
         *self.trouble.lock().unwrap_or_else(PoisonError::into_inner) = core.trouble();
         *self.clocks.lock().unwrap_or_else(PoisonError::into_inner) =
             (core.clocks().clone(), core.latest_time_ms());
+        self.refusals_for_space.store(core.refusals_for_space(), Ordering::Relaxed);
         self.meters.set_log_bytes(core.log_bytes());
         // Nobody may be listening.
         leaving.into_iter().for_each(|notice| drop(self.applied.send(notice)));
@@ -126,6 +128,10 @@ pub(super) fn run(inner: &Arc<Inner>, job: Option<Job>) -> Option<Result<Told, S
         }
         job @ Job::Reclaim(_) => {
             run_on_thread(inner, "numax-reclaim", job, |error| Done::Reclaim(Err(error)));
+            None
+        }
+        job @ Job::Compact(_) => {
+            run_on_thread(inner, "numax-compact", job, |error| Done::Compact(Err(error)));
             None
         }
         job => {

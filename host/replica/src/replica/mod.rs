@@ -6,6 +6,7 @@
 //! When, and what may leave then, says the [`Machine`] around the core. They share it under a mutex that nobody holds over a sync,
 //! except at a new segment of the log and when a state transfer ends.
 
+mod age;
 mod committer;
 pub(crate) mod files;
 mod follow;
@@ -20,6 +21,7 @@ use std::{
     fs::File,
     sync::{
         Arc, Condvar, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicU64, Ordering},
         mpsc::{Sender, channel},
     },
     thread::JoinHandle,
@@ -81,6 +83,8 @@ struct Inner {
     disk: Arc<dyn Disk>,
     /// Apart from the machine, whose lock is held for as long as a write takes.
     trouble: Mutex<Option<Trouble>>,
+    /// A copy of the core's count, for the same reason.
+    refusals_for_space: AtomicU64,
     /// Copies of the core's wrong clocks and latest time, for the same reason.
     clocks: Mutex<(Clocks, u64)>,
     durable: watch::Sender<Durable>,
@@ -153,6 +157,7 @@ impl Replica {
             meters: Meters::default(),
             disk: core.disk(),
             trouble: Mutex::default(),
+            refusals_for_space: AtomicU64::new(0),
             clocks: Mutex::default(),
             changed: Condvar::new(),
             started: Instant::now(),
@@ -217,6 +222,11 @@ impl Replica {
         let unwritten = self.inner.reader.shared.engine().unwritten_bytes();
         let full = self.inner.disk.check_room(unwritten).err().map(|_| Trouble::DiskFull);
         full.or(*self.inner.trouble.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// How often a write was refused for lack of disk space. A large one is refused before there is [`Trouble::DiskFull`].
+    pub fn refusals_for_space(&self) -> u64 {
+        self.inner.refusals_for_space.load(Ordering::Relaxed)
     }
 
     /// The datastore's wall clock in Unix milliseconds. A deterministic run has a virtual one.

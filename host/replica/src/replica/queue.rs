@@ -170,6 +170,10 @@ impl Queue {
         result.await.map_err(|_| CommitError::Closed)?
     }
 
+    pub(super) fn is_closed(&self) -> bool {
+        self.state().closed
+    }
+
     /// Everything that waits; sleeps until there is something. None when the queue is closed and empty.
     pub(super) fn take(&self) -> Option<Vec<Submission>> {
         let mut state = self.state();

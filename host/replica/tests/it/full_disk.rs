@@ -7,8 +7,8 @@ use bytes::Bytes;
 use numax_crdt::NodeId;
 use numax_os::files::Space;
 use numax_replica::{
-    CommitError, Core, Draft, DraftError, Engine, Health, OpenError, Replica, ReplicaConfig, Request,
-    Response, Trouble,
+    CommitError, Core, Draft, DraftError, Durability, Engine, Health, OpenError, Replica, ReplicaConfig,
+    Request, Response, Trouble,
     core::machine::{Event, Machine, Task},
 };
 use numax_store::{FaultPlan, FsDisk, FsGenerations, Reserve, Room, Survives};
@@ -186,19 +186,48 @@ fn check_after(replica: &Replica, written: u32, engine: Engine) {
 }
 
 #[test]
-fn after_a_kill_a_disk_without_room_for_the_end_of_the_log_is_read() {
-    let mut node = Node::new(1);
-    node.commit(|draft| draft.register_set(&key("r"), value(1)).unwrap());
-    let (disk, rows) = (node.disk.crash(Survives::Everything), node.rows.crash(Survives::Everything));
-    disk.faults().set_plan(FaultPlan { space_left: Some(1_000), ..FaultPlan::default() });
-    let mut node = Node::open(node.config, disk, rows).unwrap();
-    assert_eq!(node.register("r"), Some(value(1)));
-    let refused = node.try_commit(|draft| draft.register_set(&key("r"), Bytes::new()).unwrap());
-    assert!(matches!(refused, Err(CommitError::ReadOnly(_))), "{refused:?}");
-    node.disk.faults().set_plan(FaultPlan::default());
-    let mut node = node.crash(Survives::SyncedOnly).unwrap();
-    node.commit(|draft| draft.register_set(&key("later"), Bytes::new()).unwrap());
-    assert_eq!(node.register("r"), Some(value(1)));
+fn what_a_start_on_a_full_disk_finds_survives_a_power_cut() {
+    for has_sync_failed in [false, true] {
+        let mut node = Node::with(crate::common::config(1, Durability::default()));
+        let batch = node.batch(|draft| draft.register_set(&key("r"), value(1)).unwrap());
+        node.core.run_group(vec![Request::Commit(batch)], NOW).results.remove(0).unwrap();
+        if has_sync_failed {
+            node.disk.faults().set_plan(FaultPlan { fail_sync: Some(0), ..FaultPlan::default() });
+            node.core.sync().unwrap_err();
+        }
+        let (disk, rows) = (node.disk.crash(Survives::Everything), node.rows.crash(Survives::Everything));
+        // There is no room for a copy of the last segment.
+        disk.faults().set_plan(FaultPlan { space_left: Some(1_000), ..FaultPlan::default() });
+        let node = Node::open(node.config, disk, rows).unwrap();
+        assert_eq!((node.register("r"), node.core.health()), (Some(value(1)), Health::Ok));
+        assert_eq!(node.crash(Survives::SyncedOnly).unwrap().register("r"), Some(value(1)));
+    }
+}
+
+#[test]
+fn a_full_disk_takes_removals_and_gets_their_space_back() {
+    let Some(disk) = SmallDisk::new(128) else { return };
+    let mut node = Stepped::open(disk);
+    (0..30).for_each(|n| node.write_large(n..n + 1).unwrap());
+    node.work(200);
+    node.disk.fill(7 * MIB);
+    node.write_large(30..31).unwrap_err();
+
+    let batch = |write: &dyn Fn(&mut Draft)| {
+        let mut draft = Draft::new(node.machine.core.reader(), 1);
+        draft.load_inline(true);
+        write(&mut draft);
+        Request::Commit(draft.take())
+    };
+    let requests = vec![
+        batch(&|draft| draft.register_set(&key("new"), value(1)).unwrap()),
+        batch(&|draft| (0..12).for_each(|n| draft.register_clear(&key(&format!("r{n}"))).unwrap())),
+    ];
+    let results = node.step(Event::Requests { requests, unix_ms: NOW });
+    assert!(matches!(results[..], [Err(CommitError::Unavailable(_)), Ok(_)]), "{results:?}");
+    // Most rows are still there, so a copy of them does not fit.
+    node.work(5);
+    node.write_large(30..31).unwrap();
 }
 
 #[test]

@@ -8,7 +8,8 @@ use numax_replica::{
     core::machine::{Event, Machine},
 };
 use numax_store::{
-    ALL_KEYS, Generations, KvBackend, KvError, KvRead, MemGenerations, Survives, Table, WriteBatch, copy_rows,
+    ALL_KEYS, FaultPlan, Generations, KvBackend, KvError, KvRead, MemGenerations, Survives, Table,
+    WriteBatch, copy_rows,
 };
 
 use crate::common::{NOW, Node, bytes, config, exchange, key};
@@ -77,6 +78,51 @@ fn a_hold_keeps_the_log_beyond_its_budget_until_it_is_released() {
         node.core.finish_save(result);
     }
     assert!(log_bytes(&node) < 16_000, "{} bytes", log_bytes(&node));
+}
+
+#[test]
+fn an_expired_log_is_trimmed_with_its_checkpoint_but_never_past_a_hold() {
+    let mut node = Node::new(1);
+    let seal = |node: &mut Node| {
+        node.core.seal_log().unwrap();
+        *node.core.log_boundaries().last().unwrap()
+    };
+    let checkpoint_has_value = |node: &Node| {
+        let rows = node.rows.saved().unwrap().unwrap().scan(Table::Rows, ALL_KEYS, false, 100).unwrap();
+        rows.iter().any(|(_, row)| row.windows(6).any(|part| part == b"secret"))
+    };
+    node.commit(|draft| draft.register_set(&key("r"), bytes("secret")).unwrap());
+    let written = seal(&mut node);
+    assert_eq!(seal(&mut node), written, "an empty segment stays open");
+    node.core.expire_log(written);
+    tidy(&mut node);
+    assert!(node.log().is_empty() && checkpoint_has_value(&node));
+
+    node.core.hold_log(Some(node.core.position()));
+    node.commit(|draft| draft.register_clear(&key("r")).unwrap());
+    let removed = seal(&mut node);
+    node.commit(|draft| draft.counter_increment(&key("n"), 1).unwrap());
+    node.core.expire_log(removed);
+    tidy(&mut node);
+    assert_eq!(node.log().len(), 2);
+
+    node.core.hold_log(Some(node.core.position()));
+    tidy(&mut node);
+    assert!(node.log().len() == 1 && !checkpoint_has_value(&node));
+    seal(&mut node);
+    assert_eq!(node.crash(Survives::SyncedOnly).unwrap().counter("n"), 1);
+}
+
+#[test]
+fn a_segment_that_could_not_be_created_is_created_before_the_next_write() {
+    let mut node = Node::new(1);
+    node.commit(|draft| draft.counter_increment(&key("n"), 1).unwrap());
+    node.disk.faults().set_plan(FaultPlan { space_left: Some(10), ..FaultPlan::default() });
+    node.core.seal_log().unwrap_err();
+    node.disk.faults().set_plan(FaultPlan::default());
+    node.commit(|draft| draft.counter_increment(&key("n"), 1).unwrap());
+    tidy(&mut node);
+    assert_eq!(node.crash(Survives::Everything).unwrap().counter("n"), 2);
 }
 
 #[test]

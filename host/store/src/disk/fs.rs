@@ -164,6 +164,10 @@ impl Disk for FsDisk {
     fn check_room(&self, rows: u64) -> Result<(), Low> {
         self.room.as_ref().map_or(Ok(()), |room| room.check(Use::Batches, rows))
     }
+
+    fn check_room_for_removals(&self, rows: u64) -> Result<(), Low> {
+        self.room.as_ref().map_or(Ok(()), |room| room.check(Use::Removals, rows))
+    }
 }
 
 impl DiskFile for FsFile {

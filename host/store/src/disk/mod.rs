@@ -70,6 +70,14 @@ pub trait Disk: Send + Sync {
     fn check_room(&self, _rows: u64) -> Result<(), Low> {
         Ok(())
     }
+
+    /// Like [`check_room`](Self::check_room), for batches that only remove data. They may use a part of the reserve.
+    ///
+    /// # Errors
+    /// [`Low`] when that part is used up too.
+    fn check_room_for_removals(&self, _rows: u64) -> Result<(), Low> {
+        Ok(())
+    }
 }
 
 /// An open file.

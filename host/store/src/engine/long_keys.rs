@@ -228,6 +228,10 @@ impl<M: Map> Map for LongKeys<M> {
         self.0.sync()
     }
 
+    fn compact(&self) -> Result<bool, KvError> {
+        self.0.compact()
+    }
+
     fn disk_bytes(&self) -> u64 {
         self.0.disk_bytes()
     }

@@ -46,6 +46,11 @@ pub(super) trait Map: Send + Sync + Sized + 'static {
     /// Returns when everything applied before survives a power cut, the names of new files included.
     fn sync(&self) -> Result<(), KvError>;
 
+    /// Shrinks the files in place, if the engine can. Returns false if open views prevent that.
+    fn compact(&self) -> Result<bool, KvError> {
+        Ok(true)
+    }
+
     /// Bytes on disk.
     fn disk_bytes(&self) -> u64;
 }

@@ -10,11 +10,15 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, PoisonError, RwLock, RwLockReadGuard},
+    time::Duration,
 };
 
 use bytes::Bytes;
-use redb::{Builder, Database, Durability, ReadOnlyTable, ReadableDatabase, ReadableTable, TableDefinition};
+use redb::{
+    Builder, CompactionError, CompactionMode, Database, Durability, ReadOnlyTable, ReadableDatabase,
+    ReadableTable, TableDefinition,
+};
 
 use super::cache;
 use super::map::{Map, Read, Visit, Writes, io_failed};
@@ -31,10 +35,13 @@ const CACHE_BYTES: u64 = 64 << 20;
 const CHECK_BYTES: u64 = 256 << 20;
 /// Bytes of the checksum after a value.
 const SUM: usize = 4;
+/// How many milliseconds a compaction waits for open views. Those of single reads end well within that time.
+const VIEW_WAIT_MS: usize = 100;
 
 /// An open redb database.
 pub(super) struct Redb {
-    db: Database,
+    /// Only a compaction needs exclusive access.
+    db: RwLock<Database>,
     path: Arc<Path>,
 }
 
@@ -45,8 +52,12 @@ pub(super) struct View {
 }
 
 impl Redb {
+    fn db(&self) -> RwLockReadGuard<'_, Database> {
+        self.db.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn write(&self, durability: Durability, writes: Writes) -> Result<(), redb::Error> {
-        let mut write = self.db.begin_write()?;
+        let mut write = self.db().begin_write()?;
         write.set_durability(durability)?;
         {
             let mut table = write.open_table(TABLE)?;
@@ -133,14 +144,14 @@ impl Map for Redb {
             .set_check_integrity_on_open(bytes > 0 && bytes <= CHECK_BYTES)
             .create(&path)
             .map_err(|error| failed(&path, error))?;
-        let this = Self { db, path: path.into() };
+        let this = Self { db: RwLock::new(db), path: path.into() };
         // So that there is a table to be read.
         this.apply(Writes::new())?;
         Ok(this)
     }
 
     fn view(&self) -> Result<View, KvError> {
-        let read = self.db.begin_read().map_err(|error| failed(&self.path, error))?;
+        let read = self.db().begin_read().map_err(|error| failed(&self.path, error))?;
         let rows = read.open_table(TABLE).map_err(|error| failed(&self.path, error))?;
         Ok(View { rows, path: self.path.clone() })
     }
@@ -151,6 +162,17 @@ impl Map for Redb {
 
     fn sync(&self) -> Result<(), KvError> {
         self.write(Durability::Immediate, Writes::new()).map_err(|error| failed(&self.path, error))
+    }
+
+    fn compact(&self) -> Result<bool, KvError> {
+        let mut db = self.db.write().unwrap_or_else(PoisonError::into_inner);
+        for _ in 0..VIEW_WAIT_MS {
+            match db.compact(CompactionMode::Balanced) {
+                Err(CompactionError::TransactionInProgress) => std::thread::sleep(Duration::from_millis(1)),
+                compacted => return compacted.map(|_| true).map_err(|error| failed(&self.path, error)),
+            }
+        }
+        Ok(false)
     }
 
     fn disk_bytes(&self) -> u64 {

@@ -207,6 +207,14 @@ impl<M: Map + Read> KvBackend for Tables<M> {
         Ok(Arc::new(View { rows, open: self.open.clone() }))
     }
 
+    fn compact(&self) -> Result<(), KvError> {
+        self.sync()?;
+        let mut is_done = false;
+        self.write(|map| map.compact().map(|done| is_done = done))?;
+        self.room.iter().for_each(|room| room.forget());
+        if is_done { Ok(()) } else { Err(KvError::Busy) }
+    }
+
     fn disk_bytes(&self) -> u64 {
         guard(&self.open.home.dir, || Ok(self.open.map.disk_bytes())).unwrap_or(0)
     }

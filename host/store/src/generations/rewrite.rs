@@ -288,6 +288,14 @@ impl KvBackend for Rewritable {
         self.engine().view()
     }
 
+    fn compact(&self) -> Result<(), KvError> {
+        let mut mode = self.mode();
+        mode.check_writable()?;
+        let compacted = self.engine().compact();
+        mode.note(&compacted);
+        compacted
+    }
+
     fn disk_bytes(&self) -> u64 {
         self.engine().disk_bytes()
     }
