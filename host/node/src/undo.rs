@@ -75,7 +75,7 @@ pub(crate) async fn start(
 /// Parses the times, and checks that the history has them. Blocks.
 fn period(node: &Node, from: &str, to: Option<&str>) -> Result<(Time, Time), Problem> {
     let timeline = node.past().timeline()?;
-    let parse = |text| parse_time(text, timeline.latest_ms()).map_err(problem);
+    let parse = |text| parse_time(text, timeline.latest_ms()).map_err(Problem::usage);
     let (from, to) = (parse(from)?, parse(to.unwrap_or("now"))?);
     if to.ms < from.ms && from.ms <= timeline.latest_ms() {
         let (from, to) = (time(from.ms), time(to.ms));

@@ -29,7 +29,7 @@ impl NodePast {
             return Err(Problem::usage(format!("the limit is {limit}; it must be from 1 to {MAX_LIMIT}")));
         }
         let now_ms = self.0.open().await.map_err(unavailable)?.now_ms();
-        let from = query.from.map(|text| parse_time(&text, now_ms)).transpose().map_err(problem)?;
+        let from = query.from.map(|text| parse_time(&text, now_ms)).transpose().map_err(Problem::usage)?;
         let filter = ChangeFilter {
             key: store::key(&query.key).map_err(of_datastore)?,
             kinds: store::kinds(query.family.as_deref()).map_err(of_datastore)?,

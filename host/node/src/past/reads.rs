@@ -16,7 +16,7 @@ impl NodePast {
         refuse_local(family)?;
         store::kinds(family).map_err(of_datastore)?;
         let replica = self.0.open().await.map_err(unavailable)?;
-        parse_time(at.unwrap_or_default(), replica.now_ms()).map_err(problem)
+        parse_time(at.unwrap_or_default(), replica.now_ms()).map_err(Problem::usage)
     }
 
     /// A page of the keys at `query.at`. The cursor holds the time, so `10m ago` is the same moment for all pages.

@@ -55,7 +55,7 @@ pub(crate) struct KeysArgs {
     /// Has no effect; accepted for scripts of pre-release builds
     #[arg(long, hide = true)]
     pub removed: bool,
-    /// Read the state at this time from a running node: RFC 3339, or a form such as "10m ago"
+    /// Read the state at this time from a running node: RFC 3339, a Unix time, or a form such as "10m ago"
     #[arg(long, value_name = "TIME")]
     pub at: Option<String>,
     #[command(flatten)]
@@ -73,7 +73,7 @@ pub(crate) struct GetArgs {
     /// Only this family: counters, pn-counters, registers, maps, sets, lists, docs, expiring, claims, blobs, local
     #[arg(long, alias = "kind", value_name = "FAMILY")]
     pub family: Option<String>,
-    /// Read the state at this time from a running node: RFC 3339, or a form such as "10m ago"
+    /// Read the state at this time from a running node: RFC 3339, a Unix time, or a form such as "10m ago"
     #[arg(long, value_name = "TIME")]
     pub at: Option<String>,
     #[command(flatten)]
@@ -91,7 +91,7 @@ pub(crate) struct HistoryArgs {
     /// Only this family: counters, pn-counters, registers, maps, sets, lists, docs, expiring, claims, blobs
     #[arg(long, value_name = "FAMILY")]
     pub family: Option<String>,
-    /// Only changes at or after this time: RFC 3339, or a form such as "10m ago"
+    /// Only changes at or after this time: RFC 3339, a Unix time, or a form such as "10m ago"
     #[arg(long, value_name = "TIME")]
     pub from: Option<String>,
     /// Maximum number of changes, up to 1000
@@ -142,7 +142,7 @@ pub(crate) struct ExportKeysArgs {
     /// Write strings as JSON defines them, without the escapes \\ and \xNN; import the file with the same flag
     #[arg(long)]
     pub plain_strings: bool,
-    /// Read the state at this time from a running node: RFC 3339, or a form such as "10m ago"
+    /// Read the state at this time from a running node: RFC 3339, a Unix time, or a form such as "10m ago"
     #[arg(long, value_name = "TIME")]
     pub at: Option<String>,
     #[command(flatten)]
@@ -217,7 +217,7 @@ pub(crate) struct ExportArgs {
     /// Only records after this log position
     #[arg(long, value_name = "POSITION")]
     pub after: Option<u64>,
-    /// Only records up to this log position, or up to this time: RFC 3339, or a form such as "10m ago"
+    /// Only records up to this log position, or up to this time: RFC 3339, @UNIX_TIME, or a form such as "10m ago"
     #[arg(long, value_name = "POSITION|TIME")]
     pub until: Option<String>,
     /// Only batches from this origin: NODE or NODE/START, where NODE is a name, an id or a prefix of one

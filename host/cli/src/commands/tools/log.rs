@@ -95,6 +95,10 @@ fn filter(args: &ExportArgs) -> Result<Filter, Failure> {
         Some(name) => kinds(Some(name)).map_err(failure)?.first().copied(),
     };
     let until = args.until.as_deref().and_then(|text| text.parse().ok());
+    if let Some(number) = args.until.as_deref().filter(|text| until.is_some() && parse_time(text, 0).is_ok())
+    {
+        eprintln!("note: --until {number} is read as a log position; for a Unix time, write @{number}");
+    }
     Ok(Filter {
         after: args.after,
         until,
@@ -107,10 +111,14 @@ fn filter(args: &ExportArgs) -> Result<Filter, Failure> {
 }
 
 fn past_time(text: &str) -> Result<u64, Failure> {
-    let (now_ms, wrong) = (now_ms(), |error: HistoryError| Failure::usage(format!("--until: {error}")));
+    let (now_ms, wrong) = (now_ms(), |error: String| Failure::usage(format!("--until: {error}")));
     let time = parse_time(text, now_ms).map_err(wrong)?;
     super::history::warn(time.note.as_slice());
-    if time.ms > now_ms { Err(wrong(HistoryError::Future { at_ms: time.ms, now_ms })) } else { Ok(time.ms) }
+    if time.ms > now_ms {
+        Err(wrong(HistoryError::Future { at_ms: time.ms, now_ms }.to_string()))
+    } else {
+        Ok(time.ms)
+    }
 }
 
 /// Replaces the name in `NAME` or `NAME/START` with the node's id. A name such as `a` wins over the ids that start with it.
