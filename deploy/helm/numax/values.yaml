@@ -2,8 +2,10 @@
 
 replicas: 3
 # How many pods vote on claims, counted from pod 0. The default is `replicas`, but at most 3. With 0, the chart names no voters.
-# Before you lower `replicas` below this number, lower this number: see docs/guides/claims.md.
+# Before you lower `replicas` below this number, lower this number: see "Scale down" in the guide.
 voters: null
+# Allows an upgrade that deletes the pods that a majority of the voters needs. Claims can then fail for good.
+ignoreVoters: false
 
 image:
   # Required: an image built from the repository's Dockerfile.

@@ -3,11 +3,13 @@
 use crate::shell;
 use crate::tools::{self, HELM, expect_failure};
 use anyhow::{Result, ensure};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::fs;
+use std::path::Path;
 use std::process::Command;
 use tempfile::NamedTempFile;
 
+const CHART: &str = "deploy/helm/numax";
 pub const RELEASE: &str = "shop";
 pub const NAMESPACE: &str = "apps";
 
@@ -47,6 +49,46 @@ pub fn check() -> Result<()> {
         ensure!(manifests.contains(rendered), "--set {value} does not render {rendered}");
     }
     expect_failure(&mut helm(&["template", RELEASE, "--set-json", "image.tag=1.0"])?, "quote it")?;
+    check_scale_down()
+}
+
+/// Upgrades a copy of the chart in which a value stands for the StatefulSet that Helm would read from the cluster.
+fn check_scale_down() -> Result<()> {
+    let copy = tempfile::tempdir()?;
+    shell::run(shell::program("cp").args(["-R", &format!("{CHART}/.")]).arg(copy.path()))?;
+    let running = r#"{{ define "numax.running" }}{{ toJson .Values.global }}{{ end }}"#;
+    fs::write(copy.path().join("templates/_running.tpl"), running)?;
+    let set = |replicas: u8, voters: &str, revision: &str| {
+        let pod =
+            json!({ "spec": { "containers": [{ "env": [{ "name": "NX_VOTERS", "value": voters }] }] } });
+        let status = json!({ "currentRevision": "old", "updateRevision": revision });
+        json!({ "spec": { "replicas": replicas, "template": pod }, "status": status })
+    };
+    let three = "shop-0,shop-1,shop-2";
+    for (running, values, expected) in [
+        (set(3, three, "old"), "replicas=1", Err("no majority of the 3 voters")),
+        (set(3, three, "old"), "replicas=1,voters=1", Err("no majority of the 3 voters")),
+        (set(0, three, "old"), "replicas=1", Err("no majority of the 3 voters")),
+        (set(2, "shop-0,shop-1", "old"), "replicas=1", Err("no majority of the 2 voters")),
+        (set(3, "shop-0", "new"), "replicas=1,voters=1", Err("has not reached all pods")),
+        (json!({}), "replicas=1", Err("cannot see the running voters")),
+        (set(3, three, "old"), "replicas=1,ignoreVoters=true", Ok("shop-0")),
+        (set(3, three, "old"), "replicas=2", Ok("shop-0,shop-1")),
+        (set(3, three, "old"), "replicas=0", Ok(three)),
+        (set(3, "shop-0", "old"), "replicas=1,voters=1", Ok("shop-0")),
+        (set(1, "shop-0", "new"), "replicas=1", Ok("shop-0")),
+        (set(1, "shop-0", "old"), "replicas=3", Ok(three)),
+    ] {
+        let mut upgrade = helm_on(copy.path(), &["template", RELEASE, "--is-upgrade", "--set", values])?;
+        upgrade.args(["--set-json", &format!("global={running}")]);
+        match expected {
+            Err(message) => expect_failure(&mut upgrade, message)?,
+            Ok(voters) => ensure!(
+                shell::output(&mut upgrade)?.contains(&format!("NX_VOTERS, value: \"{voters}\"")),
+                "--set {values} does not render the voters {voters}"
+            ),
+        }
+    }
     Ok(())
 }
 
@@ -64,8 +106,12 @@ fn render(flags: &[&str]) -> Result<NamedTempFile> {
 }
 
 fn helm(arguments: &[&str]) -> Result<Command> {
+    helm_on(Path::new(CHART), arguments)
+}
+
+fn helm_on(chart: &Path, arguments: &[&str]) -> Result<Command> {
     let mut helm = HELM.command()?;
-    helm.args(arguments).args(["deploy/helm/numax", "--values", "xtask/tests/chart-values.yaml"]);
+    helm.args(arguments).arg(chart).args(["--values", "xtask/tests/chart-values.yaml"]);
     helm.args(["--namespace", NAMESPACE, "--kube-version", KUBERNETES[0]]);
     Ok(helm)
 }

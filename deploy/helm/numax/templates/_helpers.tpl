@@ -21,9 +21,30 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- /* The names of the pods that vote on claims, separated by commas. */}}
 {{- define "numax.voters" -}}
 {{- $replicas := int .Values.replicas }}
-{{- $count := int (ternary (min $replicas 3) .Values.voters (kindIs "invalid" .Values.voters)) }}
+{{- $isDefault := kindIs "invalid" .Values.voters }}
+{{- $running := include "numax.running" . | fromJson }}
+{{- $previous := 0 }}
+{{- range dig "spec" "template" "spec" "containers" list $running }}
+{{- range .env }}{{ if and (eq .name "NX_VOTERS") .value }}{{ $previous = len (splitList "," .value) }}{{ end }}{{ end }}
+{{- end }}
+{{- /* A stopped cluster keeps its list, so that the check below still knows it at the next start. */}}
+{{- $count := int (ternary (ternary $previous (min $replicas 3) (eq $replicas 0)) .Values.voters $isDefault) }}
 {{- if and (gt $replicas 0) (gt $count $replicas) }}
 {{- fail "voters is greater than replicas; every voter must be a pod" }}
+{{- end }}
+{{- /* A changed list takes effect only once a majority of the previous voters runs with it. */}}
+{{- if and (gt $replicas 0) (gt $count 0) (not .Values.ignoreVoters) }}
+{{- $help := "See \"Scale down\" in docs/guides/production.md. To skip this check, set ignoreVoters=true." }}
+{{- if le $replicas (div $previous 2) }}
+{{- fail (printf "replicas=%d keeps no majority of the %d voters, so claims would fail for good. Keep replicas, and first lower voters by one in each upgrade. %s" $replicas $previous $help) }}
+{{- end }}
+{{- $isRollingOut := ne (dig "status" "currentRevision" "" $running) (dig "status" "updateRevision" "" $running) }}
+{{- if and $isRollingOut (lt $replicas (int (dig "spec" "replicas" 0 $running))) }}
+{{- fail (printf "the last upgrade has not reached all pods, so a change of the voters may still need them. Wait for `kubectl rollout status statefulset %s` before you lower replicas. %s" .Release.Name $help) }}
+{{- end }}
+{{- if and .Release.IsUpgrade (not $running) $isDefault (eq $replicas 1) }}
+{{- fail (printf "Helm cannot see the running voters, and a single pod is no majority of two or more. If only pod 0 votes, set voters=1. %s" $help) }}
+{{- end }}
 {{- end }}
 {{- range $number := until $count }}{{ if $number }},{{ end }}{{ $.Release.Name }}-{{ $number }}{{ end }}
 {{- end }}
