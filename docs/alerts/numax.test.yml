@@ -67,6 +67,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'numax_claim_conflicts{instance="a"}', values: 0 1}
+      - {series: 'numax_claim_conflicts{instance="b"}', values: 0 0}
+    alert_rule_test:
+      - {alertname: NumaxClaimConflict, eval_time: 0m, exp_alerts: []}
+      - alertname: NumaxClaimConflict
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations:
+              summary: A claimed key has more than one owner on a.
+              description: Run `numax status` to see the key, then `numax claims release` for each owner that must give it up.
+
+  - interval: 1m
+    input_series:
       - {series: 'numax_peer_lag_seconds{instance="a", peer="c0ffee"}', values: 0+60x8}
       - {series: 'numax_peer_lag_seconds{instance="b", peer="c0ffee"}', values: 0 120 1x6}
     alert_rule_test:

@@ -33,6 +33,13 @@ groups:
           summary: "{{ $labels.instance }} and a peer have the same batches but different data."
           description: Run `numax compare`; see docs/guides/finding-a-divergence.md. After the node has reconciled rows, the alert lasts until it restarts.
 
+      - alert: NumaxClaimConflict
+        expr: numax_claim_conflicts > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A claimed key has more than one owner on {{ $labels.instance }}."
+          description: Run `numax status` to see the key, then `numax claims release` for each owner that must give it up.
+
       - alert: NumaxPeerLags
         expr: numax_peer_lag_seconds > 60
         for: 5m

@@ -900,7 +900,7 @@ paths:
       tags:
       - peers
       summary: Find a node by its name or id
-      description: Searches this node, the members and the former members. A name that several nodes have is a 409.
+      description: Searches this node, the members, and the former members that it or its peers remember. A name that several nodes have is a 409.
       operationId: find_node
       parameters:
       - name: node
@@ -915,7 +915,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: '#/components/schemas/KnownNode'
+                $ref: '#/components/schemas/FoundNode'
         4XX:
           $ref: '#/components/responses/Problem'
         5XX:
@@ -925,7 +925,9 @@ paths:
       tags:
       - peers
       summary: Remove a node from the cluster permanently
-      description: '`numax retire` signs and sends this request. A running node first hands its writes to a peer.'
+      description: |-
+        `numax retire` signs and sends this request. A running node first hands its writes to a peer. A running voter is a 409 if
+        claims would lack a majority without it, unless `ignore_voters` is set.
       operationId: retire_node
       parameters:
       - name: node
@@ -1377,7 +1379,7 @@ paths:
       - keys
       summary: Take back what changed in a period
       description: |-
-        Gives each entry under the prefix the value that it had before the period, unless it was changed again afterwards. Without
+        Gives each entry under the prefixes the value that it had before the period, unless it was changed again afterwards. Without
         `write`, the response is a preview. Each line of the response is one event, and the last is `finished` or `failed`. The undo ends
         if the client disconnects, and can be run again with the times from its `started` event.
       operationId: undo_changes
@@ -1840,6 +1842,33 @@ components:
           items:
             $ref: '#/components/schemas/Side'
           description: What each node held when the difference was found, ordered by name.
+    FoundNode:
+      allOf:
+      - $ref: '#/components/schemas/KnownNode'
+        description: Its id, name and state.
+      - type: object
+        properties:
+          address:
+            type:
+            - string
+            - 'null'
+            description: The address that it last advertised, if that is known.
+          last_seen_ms:
+            type:
+            - integer
+            - 'null'
+            format: int64
+            description: When membership last had news of it, in Unix milliseconds. Null for a node that is alive, and if that is unknown.
+            minimum: 0
+          vote_checked:
+            type: boolean
+            description: Whether `vote_warning` was checked. Older nodes do not check it.
+          vote_warning:
+            type:
+            - string
+            - 'null'
+            description: What it means for claims if the node is removed, and what to do then. Null if they do not depend on it.
+      description: A node that was looked up, with what tells it from another of the same name.
     Health:
       type: object
       description: The result of a health check.
@@ -3070,6 +3099,9 @@ components:
       - signed
       - timeout_ms
       properties:
+        ignore_voters:
+          type: boolean
+          description: Retires a running voter even if claims then lack a majority. An older node refuses this field.
         signed:
           type: string
           description: The retirement that the certificate authority has signed, in the format of `revoked.txt`.
@@ -3096,6 +3128,11 @@ components:
         outcome:
           $ref: '#/components/schemas/RetireOutcome'
           description: What became of its writes.
+        vote_warning:
+          type:
+          - string
+          - 'null'
+          description: What its removal means for claims, and what to do. Null if they do not depend on it.
     RowSummary:
       type: object
       description: 'One part of a value: a field, an element, or one writer''s share of a counter.'
@@ -3594,7 +3631,6 @@ components:
       description: What to take back.
       required:
       - from
-      - prefix
       properties:
         from:
           type: string
@@ -3603,8 +3639,15 @@ components:
           type: boolean
           description: Takes counters back even if a node cannot be reached. They count twice if that node has run the same undo.
         prefix:
-          type: string
-          description: Only keys that start with this. It must not be empty.
+          type:
+          - string
+          - 'null'
+          description: Only keys that start with this. It must not be empty. It is required unless `prefixes` is given.
+        prefixes:
+          type: array
+          items:
+            type: string
+          description: Further prefixes. A key that several of them cover counts once. An older node refuses this field.
         to:
           type:
           - string

@@ -15,15 +15,21 @@
 #![cfg_attr(not(test), warn(clippy::indexing_slicing))]
 
 mod config;
+mod conflicts;
 mod event;
+mod handover;
 mod message;
 mod protocol;
 mod routes;
 pub mod rows;
 mod store;
 
+/// The hash function of the protocol. The notes of an undo use it too.
+pub use blake3;
 pub use config::{Config, Planted, SEAT_FILE, Seat, TIMEOUT_MS, VoterList};
+pub use conflicts::Conflicts;
 pub use event::{Effect, Event, Outcome, Request};
-pub use protocol::{Claims, Status, VoterState};
+pub use handover::Handover;
+pub use protocol::{Claims, HeardNode, Status, VoterState};
 pub use rows::{AttemptId, Entry};
 pub use store::{Edit, Findings, Inspection};

@@ -7,6 +7,8 @@
 //! ```
 //! A mark or a veto counts only beside its attempt. So the removal of an attempt also cancels a mark that is written concurrently.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use numax_crdt::codec::{Reader, put_bytes, put_varint};
 use numax_crdt::{Key, Kind, NodeId, Range};
@@ -137,6 +139,12 @@ pub fn entries(rows: &[(Bytes, Bytes)]) -> Vec<Entry> {
 #[must_use]
 pub fn won(entries: &[Entry]) -> Option<&Entry> {
     entries.iter().filter(|entry| entry.won).max_by_key(|entry| entry.expires_ms.unwrap_or(u64::MAX))
+}
+
+/// The owners that have won a key. There is at most one, unless datastores that voted apart were merged.
+#[must_use]
+pub fn owners(entries: &[Entry]) -> BTreeSet<&str> {
+    entries.iter().filter(|entry| entry.won).map(|entry| entry.owner.as_str()).collect()
 }
 
 /// Reads a key's entries.

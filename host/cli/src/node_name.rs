@@ -3,22 +3,34 @@
 use std::path::Path;
 
 use numax_admin::ClientError;
-use numax_introspect::KnownNode;
+use numax_introspect::FoundNode;
 
 use crate::exit::Failure;
 use crate::target::Running;
 
-/// The id of the node that a datastore knows under this name, if there is one. An ambiguous name is an error.
-pub(crate) fn id_of(name: &str, datastore: &Path) -> Result<Option<String>, Failure> {
+/// The node that a datastore knows under this name or id, if there is one. An ambiguous name is an error.
+pub(crate) fn find(name: &str, datastore: &Path) -> Result<Option<FoundNode>, Failure> {
     let running = Running::of(datastore).unwrap_or_default();
     let found = match running.map(|node| node.block_on(async |client| client.find_node(name).await)) {
         Some(Ok(node)) => Ok(node),
         Some(Err(ClientError::Problem(problem))) => Err(problem),
-        _ => KnownNode::find(numax_node::nodes_known_to(datastore).unwrap_or_default(), name),
+        _ => FoundNode::find(numax_node::nodes_recorded_in(datastore), name),
     };
     match found {
-        Ok(node) => Ok(Some(node.id)),
+        Ok(node) => Ok(Some(node)),
         Err(problem) if problem.status == 409 => Err(Failure::usage(problem)),
         Err(_) => Ok(None),
     }
+}
+
+/// The id of the writer with this name. Unlike in [`find`], a retired node counts too, because its writes outlast it.
+pub(crate) fn id_of(name: &str, datastore: &Path) -> Result<Option<String>, Failure> {
+    let Some(found) = find(name, datastore)? else { return Ok(None) };
+    let mut namesakes = numax_node::nodes_recorded_in(datastore);
+    namesakes.retain(|other| other.node.name == name && other.node.id != found.node.id);
+    if namesakes.is_empty() || found.node.name != name {
+        return Ok(Some(found.node.id));
+    }
+    namesakes.push(found);
+    Err(Failure::usage(FoundNode::ambiguous(&namesakes, name)))
 }

@@ -71,8 +71,8 @@ pub trait RuntimeControl: RuntimeIntrospection + crate::ReleaseControl {
     /// Dials an address from now on, also after a restart. Returns the address in its normal form.
     async fn add_peer(&self, address: String) -> Result<String, Problem>;
 
-    /// Finds this node, a member or a former member; see [`KnownNode::find`](crate::KnownNode::find).
-    fn find_node(&self, name: &str) -> Result<crate::KnownNode, Problem>;
+    /// Finds this node, a member or a former member; see [`FoundNode::find`](crate::FoundNode::find).
+    async fn find_node(&self, name: &str) -> Result<crate::FoundNode, Problem>;
 
     /// Removes a node from the cluster permanently. If it is running, it first hands its writes to a peer.
     async fn retire_node(

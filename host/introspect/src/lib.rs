@@ -44,7 +44,7 @@ pub use release_facts::{
     ModuleReleases, Publication, ReleaseFacts, ReleaseList, ReleaseProgress, ReleaseRef,
 };
 pub use releases::ReleaseControl;
-pub use retire::{AuthorityKind, KnownNode, RetireOutcome, RetireRequest, RetiredNode};
+pub use retire::{AuthorityKind, FoundNode, KnownNode, RetireOutcome, RetireRequest, RetiredNode};
 pub use sql::{RebuildFacts, SqlQuery, SqlResult, TablesFacts};
 pub use telemetry::TelemetryReport;
 pub use undo::{UndoEntry, UndoEvent, UndoOutcome, UndoRequest, UndoSummary};

@@ -68,6 +68,8 @@ pub struct ClusterMeters {
     pub copy_results: BTreeMap<&'static str, u64>,
     /// Claims made on this node, by result.
     pub claim_results: BTreeMap<&'static str, u64>,
+    /// Claimed keys that have more than one owner.
+    pub claim_conflicts: u64,
     /// Batches that did not fit a queue. They are fetched later.
     pub pushes_dropped: u64,
     /// Published messages that did not fit the queue of a link.

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::Problem;
+use crate::format::{ago, printable};
 
 /// The shortest prefix of an id that stands for a node. Logs show this many digits.
 const SHORT_ID: usize = 8;
@@ -27,6 +28,29 @@ pub struct KnownNode {
     pub authority: Option<AuthorityKind>,
 }
 
+/// A node that was looked up, with what tells it from another of the same name.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct FoundNode {
+    /// Its id, name and state.
+    #[serde(flatten)]
+    pub node: KnownNode,
+    /// The address that it last advertised, if that is known.
+    pub address: Option<String>,
+    /// When membership last had news of it, in Unix milliseconds. Null for a node that is alive, and if that is unknown.
+    pub last_seen_ms: Option<u64>,
+    /// What it means for claims if the node is removed, and what to do then. Null if they do not depend on it.
+    pub vote_warning: Option<String>,
+    /// Whether `vote_warning` was checked. Older nodes do not check it.
+    #[serde(default)]
+    pub vote_checked: bool,
+}
+
+impl From<KnownNode> for FoundNode {
+    fn from(node: KnownNode) -> Self {
+        Self { node, address: None, last_seen_ms: None, vote_warning: None, vote_checked: false }
+    }
+}
+
 /// Which certificate authority a cluster uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
@@ -45,6 +69,9 @@ pub struct RetireRequest {
     pub signed: String,
     /// How long a running node waits for a peer to store its writes, in milliseconds.
     pub timeout_ms: u64,
+    /// Retires a running voter even if claims then lack a majority. An older node refuses this field.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ignore_voters: bool,
 }
 
 impl RetireRequest {
@@ -61,6 +88,8 @@ pub struct RetiredNode {
     pub name: String,
     /// What became of its writes.
     pub outcome: RetireOutcome,
+    /// What its removal means for claims, and what to do. Null if they do not depend on it.
+    pub vote_warning: Option<String>,
 }
 
 /// How a node was retired.
@@ -75,7 +104,7 @@ pub enum RetireOutcome {
     AlreadyRetired,
 }
 
-impl KnownNode {
+impl FoundNode {
     /// The node that a name, an id, or the first eight or more digits of an id stand for. A retired node is
     /// chosen only if no other matches.
     ///
@@ -83,30 +112,40 @@ impl KnownNode {
     /// 404 if no node matches, and 409 if several do.
     pub fn find(nodes: impl IntoIterator<Item = Self>, text: &str) -> Result<Self, Problem> {
         let digits = text.to_ascii_lowercase();
-        let has_id = |node: &Self| digits.len() >= SHORT_ID && node.id.starts_with(&digits);
-        let has_name = |node: &Self| !text.is_empty() && node.name == text;
+        let has_id = |Self { node, .. }: &Self| digits.len() >= SHORT_ID && node.id.starts_with(&digits);
+        let has_name = |Self { node, .. }: &Self| !text.is_empty() && node.name == text;
         let mut found: Vec<_> = nodes.into_iter().filter(|node| has_id(node) || has_name(node)).collect();
         // Nodes choose their own names, so a name must not be able to hide an id.
         if found.iter().any(has_id) {
             found.retain(has_id);
-        } else if found.iter().any(|node| node.state != "retired") {
-            found.retain(|node| node.state != "retired");
+        } else if found.iter().any(|it| it.node.state != "retired") {
+            found.retain(|it| it.node.state != "retired");
         }
         match found.as_slice() {
             [] => Err(Problem::absent(format!(
                 "no node has the name or id {text:?}; `numax peers` lists the members"
             ))),
             [node] => Ok(node.clone()),
-            several => {
-                let list =
-                    several.iter().take(MAX_LISTED).map(|node| format!("\n  {}  {}", node.id, node.state));
-                Err(Problem::conflict(format!(
-                    "{text:?} matches {} nodes; use the id of the one that you mean:{}",
-                    several.len(),
-                    list.collect::<String>()
-                )))
-            }
+            several => Err(Self::ambiguous(several, text)),
         }
+    }
+
+    /// The error for a name that several nodes have.
+    #[must_use]
+    pub fn ambiguous(nodes: &[Self], text: &str) -> Problem {
+        let describe = |Self { node, address, last_seen_ms, .. }: &Self| {
+            let seen = last_seen_ms.map(|ms| format!("last seen {} ago", ago(ms)));
+            let facts = Vec::from_iter(
+                seen.into_iter().chain(address.as_ref().map(|it| format!("at {}", printable(it)))),
+            );
+            let facts = if facts.is_empty() { String::new() } else { format!("\n    {}", facts.join(" ")) };
+            format!("\n  {}  {}{facts}", node.id, node.state)
+        };
+        let list: String = nodes.iter().take(MAX_LISTED).map(describe).collect();
+        Problem::conflict(format!(
+            "{text:?} matches {} nodes; use the id of the one that you mean:{list}",
+            nodes.len()
+        ))
     }
 }
 
@@ -140,7 +179,8 @@ mod tests {
             state: state.to_owned(),
             authority: None,
         });
-        let find = |text| KnownNode::find(nodes.clone(), text).map(|node| node.id[..1].to_owned());
+        let find =
+            |text| FoundNode::find(nodes.clone().map(Into::into), text).map(|it| it.node.id[..1].to_owned());
         for (text, digit) in [("one", "b"), ("aaaaaaaa", "a"), ("CCCCCCCCC", "c")] {
             assert_eq!(find(text).unwrap(), digit, "{text}");
         }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use numax_introspect::{
-    Activation, Command, ImportOptions, Imported, KeyWrite, KnownNode, ModuleFacts, Problem, ReleaseQuery,
+    Activation, Command, FoundNode, ImportOptions, Imported, KeyWrite, ModuleFacts, Problem, ReleaseQuery,
     Released, RetireRequest, RetiredNode, RuntimeControl, SnapshotFacts, Upload, UploadMode, Uploaded,
 };
 use numax_net::PeerAddr;
@@ -150,8 +150,8 @@ impl RuntimeControl for Modules {
         .await
     }
 
-    fn find_node(&self, name: &str) -> Result<KnownNode, Problem> {
-        self.node().find_node(name)
+    async fn find_node(&self, name: &str) -> Result<FoundNode, Problem> {
+        self.node().find_node(name).await
     }
 
     async fn retire_node(&self, name: String, request: RetireRequest) -> Result<RetiredNode, Problem> {

@@ -159,6 +159,7 @@ impl RuntimeIntrospection for Modules {
         troubles.extend(crate::copies::trouble(copies_wanted, copies.available()));
         let voters = node.voters();
         troubles.extend(claims::troubles(&voters));
+        troubles.extend(node.claim_conflicts.iter().flat_map(|conflicts| conflicts.troubles()));
         let expects_peers = !node.has_only_retired_peers();
         troubles.extend(node.net().into_iter().flat_map(|net| of_network(net, expects_peers)));
         troubles.extend(node.settings().borrow().pending.iter().map(|what| Trouble {

@@ -7,6 +7,7 @@
 
 mod added_peers;
 mod archiver;
+mod claim_conflicts;
 mod claims;
 mod cluster;
 pub mod config;
@@ -41,10 +42,12 @@ mod state_file;
 mod store_sizes;
 mod telemetry;
 mod undo;
+mod undo_notes;
 mod uploads;
 mod values;
 mod variables;
 mod views;
+mod vote_loss;
 mod yjs;
 
 pub use archiver::Archiver;
@@ -54,6 +57,7 @@ pub use introspect::snapshot_facts;
 pub use known_nodes::nodes_known_to;
 pub use modules::{ModuleError, Modules, State, Status, audit_log, guarded, load};
 pub use node::Node;
+pub use retire::nodes_recorded_in;
 pub use snapshots::{SnapshotStats, Snapshots, cluster_of};
 pub use telemetry::Telemetry;
 pub use uploads::has_uploads;

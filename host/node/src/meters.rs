@@ -19,6 +19,7 @@ pub(crate) fn collect(modules: &Modules) -> Meters {
         store: store(node),
         cluster: ClusterMeters {
             claim_results: ["won", "taken", "unavailable"].into_iter().zip(node.claim_results()).collect(),
+            claim_conflicts: node.claim_conflicts.as_ref().map_or(0, |conflicts| conflicts.keys()),
             ..node.cluster_meters()
         },
         snapshots: SnapshotMeters { last_success_ms, last_failure_ms, failures },

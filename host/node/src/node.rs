@@ -12,10 +12,12 @@ use numax_replica::{OpenError, Replica};
 use numax_runtime::{Backend, Bus, Deterministic};
 use numax_snapshots::Manifest;
 use tokio::sync::watch;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::NodeError;
 use crate::added_peers::AddedPeers;
 use crate::archiver::Archiver;
+use crate::claim_conflicts::ConflictWatch;
 use crate::claims::ClaimService;
 use crate::cluster::{ClusterAddress, ClusterHandle};
 use crate::config::{NodeConfig, follow};
@@ -52,6 +54,12 @@ pub struct Node {
     pub(crate) imported_files: crate::values::OpenFiles,
     /// Held by the undo that writes.
     pub(crate) undo_lock: Arc<tokio::sync::Mutex<()>>,
+    /// The task that cleans up the notes of undos. It is absent in the task's own clone, which would keep it alive.
+    undo_notes: Option<Arc<AbortOnDropHandle<()>>>,
+    /// Held while a running voter is retired through this node.
+    pub(crate) retire_lock: Arc<tokio::sync::Mutex<()>>,
+    /// Absent in a deterministic run.
+    pub(crate) claim_conflicts: Option<Arc<ConflictWatch>>,
     /// Connected peers, sampled only while telemetry is enabled.
     pub(crate) mean_peers: Arc<Mean>,
     pub(crate) history: Arc<History>,
@@ -110,7 +118,10 @@ impl Node {
             LeftoverTask::start(datastore.clone(), cluster.as_ref().map(|it| it.inspector.clone()));
         let bound = cluster.as_ref().and_then(|cluster| cluster.address().listen);
         let own = |bound| Arc::new([Protocol::Udp, Protocol::Tcp].map(|spoken| OwnPort::new(spoken, bound)));
-        Ok(Self {
+        let node = Self {
+            claim_conflicts: Some(ConflictWatch::start(datastore.clone())),
+            undo_notes: None,
+            retire_lock: Arc::default(),
             datastore,
             cluster,
             claims,
@@ -130,7 +141,8 @@ impl Node {
             settings,
             mean_peers: Arc::default(),
             _cluster_ports: bound.map(own),
-        })
+        };
+        Ok(Self { undo_notes: Some(Arc::new(crate::undo_notes::start(node.clone()))), ..node })
     }
 
     /// A node for a run that repeats: alone, with the identity, clock and ids of a seed. Of the configuration only the
@@ -152,6 +164,9 @@ impl Node {
             expiry: None,
             imported_files: Default::default(),
             undo_lock: Arc::default(),
+            undo_notes: None,
+            retire_lock: Arc::default(),
+            claim_conflicts: None,
             leftovers: None,
             snapshots,
             sizes: StoreSizes::default(),
@@ -334,6 +349,9 @@ impl Node {
     pub async fn shutdown(&self) {
         self.snapshots.stop();
         self.claims.stop();
+        if let Some(task) = &self.undo_notes {
+            task.abort();
+        }
         if let Some(leftovers) = &self.leftovers {
             leftovers.stop();
         }

@@ -4,18 +4,24 @@
 //! behalf of another only if that node is revoked already, or is not a live member and does not respond.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Duration;
 
 use numax_crdt::NodeId;
 use numax_introspect::format::now_ms;
-use numax_introspect::{AuthorityKind, KnownNode, Problem, RetireOutcome, RetireRequest, RetiredNode};
+use numax_introspect::{
+    AuthorityKind, FoundNode, KnownNode, Problem, RetireOutcome, RetireRequest, RetiredNode,
+};
 use numax_net::NetHandle;
 use numax_runtime::{Backend, PeerState};
+use tokio::sync::MutexGuard;
 use tokio::time::{sleep, timeout};
 
 use crate::Node;
-use crate::inspector::Inspector;
+use crate::inspector::{Inspector, Sighting, sightings};
+use crate::known_nodes::KnownNodes;
 use crate::problems::{blocking, unavailable};
+use crate::vote_loss::VoteLoss;
 
 /// A node that has just started does not know yet who is running. Within this time, members that only dial have found it.
 const SETTLE_MS: u64 = 5_000;
@@ -23,11 +29,31 @@ const SETTLE_MS: u64 = 5_000;
 /// How long a node that has retired itself waits for a peer to close its link, which shows that the peer knows.
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The nodes that a datastore has recorded, including its own. Their states are unknown, so all are `absent`.
+#[must_use]
+pub fn nodes_recorded_in(datastore: &Path) -> Vec<FoundNode> {
+    let node = |(id, seen): (NodeId, Sighting)| {
+        let (name, state) = (seen.name.clone(), "absent".to_owned());
+        found(KnownNode { id: id.to_string(), name, state, authority: None }, &seen)
+    };
+    sightings(&KnownNodes::load(datastore)).into_iter().map(node).collect()
+}
+
+fn found(node: KnownNode, seen: &Sighting) -> FoundNode {
+    let last_seen_ms = Some(seen.seen_ms).filter(|ms| *ms > 0 && node.state != "alive");
+    FoundNode { address: seen.addresses.first().cloned(), last_seen_ms, ..node.into() }
+}
+
 impl Node {
-    /// See [`KnownNode::find`].
-    pub(crate) fn find_node(&self, text: &str) -> Result<KnownNode, Problem> {
-        let former = self.known_nodes().into_iter().flat_map(|known| known.all());
-        let mut nodes: BTreeMap<_, _> = former.map(|(id, entry)| (id, (entry.name, "absent"))).collect();
+    /// See [`FoundNode::find`].
+    pub(crate) async fn find_node(&self, text: &str) -> Result<FoundNode, Problem> {
+        let mut former = match self.inspector() {
+            Some(inspector) => inspector.remembered_by_peers(text).await,
+            None => BTreeMap::new(),
+        };
+        former.extend(self.known_nodes().into_iter().flat_map(|known| sightings(known)));
+        let mut nodes: BTreeMap<_, _> =
+            former.iter().map(|(id, seen)| (*id, (seen.name.clone(), "absent"))).collect();
         nodes.extend(self.peers().into_iter().map(|peer| {
             let state = match peer.state {
                 PeerState::Alive => "alive",
@@ -39,7 +65,38 @@ impl Node {
         }));
         let own_name = self.settings().borrow().node_name.value.clone().unwrap_or_default();
         nodes.extend(self.opened_replica().map(|replica| (replica.node(), (own_name, "alive"))));
-        KnownNode::find(nodes.into_iter().map(|(id, (name, state))| self.describe(id, name, state)), text)
+        let describe = |(id, (name, state))| {
+            found(self.describe(id, name, state), &former.remove(&id).unwrap_or_default())
+        };
+        let found = FoundNode::find(nodes.into_iter().map(describe), text)?;
+        let vote_warning = self.vote_loss(&found.node).map(|loss| loss.warning);
+        Ok(FoundNode { vote_warning, vote_checked: self.net().is_some(), ..found })
+    }
+
+    fn vote_loss(&self, node: &KnownNode) -> Option<VoteLoss> {
+        let (mut voters, net) = (self.voters(), self.net()?);
+        // The last beacon of a node that was just removed is still valid for some seconds.
+        voters.heard.retain(|heard| !net.is_revoked(heard.id) && !net.is_retired(heard.id));
+        VoteLoss::of(&voters, node.id.parse().ok()?, &node.name)
+    }
+
+    /// Refuses to retire a running node that claims need. The caller holds the returned lock until the node is retired, so that two
+    /// requests cannot each count on the other's voter.
+    async fn guard_vote(
+        &self,
+        target: &KnownNode,
+        request: &RetireRequest,
+    ) -> Result<Option<MutexGuard<'_, ()>>, Problem> {
+        if request.ignore_voters || self.vote_loss(target).is_none() {
+            return Ok(None);
+        }
+        let only_voter = self.retire_lock.lock().await;
+        match self.vote_loss(target).and_then(|loss| loss.refusal) {
+            Some(why) => {
+                Err(not_retired(target, &format!("{why}\nTo retire it anyway, add --ignore-voters")))
+            }
+            None => Ok(Some(only_voter)),
+        }
     }
 
     fn describe(&self, id: NodeId, name: String, state: &str) -> KnownNode {
@@ -75,9 +132,9 @@ impl Node {
         let (Some(net), Some(inspector)) = (self.net(), self.inspector()) else {
             return Err(Problem::conflict("this node runs without a cluster, so there is no node to retire"));
         };
-        let target = match (self.find_node(text), text.parse()) {
+        let target = match (self.find_node(text).await, text.parse()) {
             (Err(_), Ok(id)) => self.describe(id, String::new(), "absent"),
-            (found, _) => found?,
+            (found, _) => found?.node,
         };
         let id: NodeId = target.id.parse().map_err(|_| unavailable("a node id is not valid"))?;
         let retirement = net.verify_retirement(id, &request.signed).ok_or_else(|| {
@@ -85,6 +142,8 @@ impl Node {
                 "the retirement of {target} is not signed by this cluster's authority; pass that authority's folder with --ca"
             ))
         })?;
+        // A node that has retired itself no longer hears the voters.
+        let vote_warning = self.vote_loss(&target).map(|loss| loss.warning);
         let outcome = if net.is_retired(id) {
             RetireOutcome::AlreadyRetired
         } else if self.is_revoked() {
@@ -92,16 +151,17 @@ impl Node {
                 "this node is revoked, so no peer listens to it; run the command on a member of the cluster",
             ));
         } else if id == net.node_id() {
+            let _only_voter = self.guard_vote(&target, &request).await?;
             retire_self(net, inspector, &target, request).await?;
             RetireOutcome::HandedOver
         } else {
-            let outcome = self.hand_over_if_running(inspector, id, &target, request).await?;
+            let (outcome, _only_voter) = self.hand_over_if_running(inspector, id, &target, request).await?;
             let net = net.clone();
             blocking(move || net.retire(retirement)).await?;
             tracing::info!(node = %id.short(), name = target.name, ?outcome, "retired a node");
             outcome
         };
-        Ok(RetiredNode { id: target.id, name: target.name, outcome })
+        Ok(RetiredNode { id: target.id, name: target.name, outcome, vote_warning })
     }
 
     async fn hand_over_if_running(
@@ -110,9 +170,9 @@ impl Node {
         id: NodeId,
         target: &KnownNode,
         request: RetireRequest,
-    ) -> Result<RetireOutcome, Problem> {
+    ) -> Result<(RetireOutcome, Option<MutexGuard<'_, ()>>), Problem> {
         if target.state == "revoked" {
-            return Ok(RetireOutcome::Lost);
+            return Ok((RetireOutcome::Lost, None));
         }
         if target.state == "absent" {
             let uptime_ms = now_ms().saturating_sub(self.history.started_ms);
@@ -120,8 +180,11 @@ impl Node {
         }
         let known = self.known_nodes().and_then(|known| known.all().remove(&id)).unwrap_or_default();
         if inspector.responds(id, &known.addresses).await {
-            let handed_over = inspector.ask_to_retire(id, request).await;
-            return handed_over.map(|()| RetireOutcome::HandedOver).map_err(|why| not_retired(target, &why));
+            let only_voter = self.guard_vote(target, &request).await?;
+            // The other node does not check the voters, and an older one would refuse the field.
+            let request = RetireRequest { ignore_voters: false, ..request };
+            inspector.ask_to_retire(id, request).await.map_err(|why| not_retired(target, &why))?;
+            return Ok((RetireOutcome::HandedOver, only_voter));
         }
         let is_live = |state| matches!(state, PeerState::Alive | PeerState::Suspect);
         if self.peers().iter().any(|peer| peer.id == id && is_live(peer.state)) {
@@ -130,7 +193,7 @@ impl Node {
                        `numax peers` shows it as dead";
             return Err(not_retired(target, why));
         }
-        Ok(RetireOutcome::Lost)
+        Ok((RetireOutcome::Lost, None))
     }
 }
 

@@ -9,8 +9,9 @@ use numax_history::{HistoryError, Past, Scope, Time, Timeline, parse_time};
 use numax_introspect::format::{count, size};
 use numax_introspect::{Problem, UndoEntry, UndoEvent, UndoRequest, UndoSummary};
 use numax_replica::Replica;
+use numax_store_tools::escape::escape;
 use numax_store_tools::names::time;
-use numax_undo::{Claim, Host, Options, Prefix, Undo, UndoError};
+use numax_undo::{Claim, Host, Options, Prefixes, Undo, UndoError};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 
@@ -41,7 +42,8 @@ pub(crate) async fn start(
     replica: Replica,
     request: UndoRequest,
 ) -> Result<Receiver<UndoEvent>, Problem> {
-    let (prefix, owner) = (Prefix::parse(&request.prefix).map_err(Problem::usage)?, node.clone());
+    let prefixes = Prefixes::parse(request.prefix.iter().chain(&request.prefixes).map(String::as_str));
+    let (prefixes, owner) = (prefixes.map_err(Problem::usage)?, node.clone());
     let period = numax_tasks::spawn_blocking(move || period(&owner, &request.from, request.to.as_deref()));
     let (from, to) = period.await.map_err(unavailable)??;
     let (sender, receiver) = channel(QUEUED_EVENTS);
@@ -50,7 +52,7 @@ pub(crate) async fn start(
         replica,
         from_ms: from.ms,
         to_ms: to.ms,
-        options: Options { prefix, write: request.write, counters_blocked: None },
+        options: Options { prefixes, write: request.write, counters_blocked: None, has_older_nodes: false },
         events: Events {
             sender: sender.clone(),
             last_progress: Mutex::new(Instant::now()),
@@ -114,6 +116,10 @@ impl Job {
                 "the unreachable node {name} may have taken this counter back already; if it has not, add --ignore-unreachable"
             ));
         }
+        if let Some(peers) = node.inspector().filter(|_| write) {
+            self.options.has_older_nodes =
+                !unreachable.is_empty() || peers.peers_history_start().await.is_none();
+        }
         for (node, reason) in unreachable {
             let _ = self.events.sender.send(UndoEvent::Unreachable { node, reason }).await;
         }
@@ -123,7 +129,7 @@ impl Job {
     /// Blocks.
     fn undo(self) -> Result<UndoSummary, Problem> {
         let timeline = self.node.past().timeline()?.cancelled_by(self.events.is_abandoned.clone());
-        let scope = Scope::Prefix(self.options.prefix.bytes().clone());
+        let scope = Scope::Prefix(self.options.prefixes.common());
         let before = self.state(&timeline, &scope, self.from_ms.saturating_sub(1), "start")?;
         // The writes that arrived in a gap have no known time. Some of them may be older than the period.
         if let Some(gap) = before.transfer_after_ms().filter(|ms| *ms < self.to_ms).map(time) {
@@ -160,7 +166,7 @@ impl Job {
     }
 
     fn log(&self, result: &Result<UndoSummary, UndoError>) {
-        let prefix = numax_store_tools::escape::escape(self.options.prefix.bytes());
+        let prefix = Vec::from_iter(self.options.prefixes.iter().map(|prefix| escape(prefix))).join(" ");
         let (from, to) = (time(self.from_ms), time(self.to_ms));
         match result {
             Ok(UndoSummary { restored, changed_again, not_restored, .. }) => {
@@ -187,6 +193,18 @@ impl Host for &Job {
     fn progress(&mut self, compared: u64) -> Result<(), UndoError> {
         self.events.progress(|| format!("comparing keys and entries: {}", count(compared)));
         self.events.check_open()
+    }
+
+    fn check_voters(&mut self) -> Result<(), String> {
+        let voters = self.node.voters();
+        match (voters.has_majority, voters.why_unavailable) {
+            (Some(true), _) => Ok(()),
+            (_, Some(reason)) => Err(reason),
+            (_, None) => {
+                Err("this node cannot decide claims now; run the undo on a node that reaches the voters"
+                    .to_owned())
+            }
+        }
     }
 
     fn vote(&mut self, claims: &[Claim]) -> Vec<Result<bool, String>> {

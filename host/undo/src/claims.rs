@@ -1,6 +1,7 @@
-//! Claims. One that was won in the period is released. An earlier owner gets its key back only through the vote.
+//! Claims. One that was won in the period is released. An earlier owner gets its key back only through the vote, and until then
+//! the key stays with its present owner.
 
-use bytes::Bytes;
+use numax_claims::Handover;
 use numax_claims::rows::{self, Entry};
 use numax_crdt::{Key, Kind, Op, Range, RowName, family::entries};
 use numax_introspect::{UndoEntry, UndoOutcome};
@@ -39,10 +40,18 @@ fn owner(claim: Option<&Entry>) -> Option<&str> {
     claim.map(|claim| claim.owner.as_str())
 }
 
+/// A claim that waits for its vote.
+struct Waiting {
+    claim: Claim,
+    /// The owner that keeps the key if the vote fails.
+    holder: Option<String>,
+    entry: UndoEntry,
+}
+
 /// The claims that wait for their vote.
 #[derive(Default)]
 pub(crate) struct Votes {
-    waiting: Vec<(Claim, UndoEntry)>,
+    waiting: Vec<Waiting>,
     /// Why the voters are unavailable. The remaining claims are then listed without a vote, because each would wait for a timeout.
     failure: Option<String>,
 }
@@ -54,61 +63,97 @@ impl Votes {
         writer: &mut Writer<'_>,
         key: &Key,
     ) -> Result<(), UndoError> {
-        let (now_ms, node) = (writer.replica().now_ms(), writer.replica().node());
+        let now_ms = writer.replica().now_ms();
         let (before, after) = (won_in(period.before, key, now_ms)?, won_in(period.after, key, now_ms)?);
         if owner(before.as_ref()) == owner(after.as_ref()) {
             return Ok(());
         }
-        let current = unexpired(&writer.step(|draft| rows::read(draft, key))?, now_ms);
+        let live = writer.step(|draft| rows::read(draft, key))?;
+        let current = unexpired(&live, now_ms);
+        // A hand-over keeps the id. If an undo was killed before its vote had ended, the key still counts as the later owner's.
+        let is_same = current.as_ref().map(|claim| claim.id) == after.as_ref().map(|claim| claim.id);
+        let current = if is_same { after } else { current };
         let [shown_now, earlier] =
             [&current, &before].map(|it| owner(it.as_ref()).map(|it| shown(it.as_bytes())));
         let entry = report::entry(KIND, key, shown_now, earlier);
+        if rows::owners(&live).len() > 1 {
+            let reason = "it has more than one owner; release all but one with `numax claims release`";
+            return writer.report(report::not_restored(entry, reason));
+        }
         if owner(current.as_ref()) == owner(before.as_ref()) {
             return writer.report(UndoEntry { outcome: UndoOutcome::AlreadyRestored, ..entry });
         }
-        // An empty note says that an undo has released the key, and may have ended before the vote.
-        let notes = writer.step(|draft| Notes::read(draft, node, KIND, key, period.after.vector()))?;
-        let was_released_by_undo = current.is_none() && !notes.later.is_empty();
-        let is_same = current.as_ref().map(|claim| claim.id) == after.as_ref().map(|claim| claim.id);
-        if !(is_same || was_released_by_undo) || later.contains(KIND, key, b"") {
+        let is_untouched = match current {
+            Some(_) => is_same,
+            None => {
+                !later.contains(KIND, key, b"") && (is_same || was_released_by_undo(period, writer, key)?)
+            }
+        };
+        if !is_untouched {
             return writer.report(UndoEntry { outcome: UndoOutcome::ChangedAgain, ..entry });
         }
         let Some(before) = before else {
             let owner = owner(current.as_ref()).unwrap_or_default();
             return writer.write(entry, |draft| rows::release(draft, key, owner).map(drop));
         };
-        if !writer.options().write {
-            return writer.report(entry);
-        }
-        if let Some(reason) = &self.failure {
-            return writer.report(report::not_restored(entry, reason));
-        }
-        if let Some(current) = current {
-            writer.make_room()?;
-            writer.step(|draft| notes.add(draft, Bytes::new()))?;
-            writer.step(|draft| rows::release(draft, key, &current.owner))?;
-        }
         let ttl_ms = before.expires_ms.map(|ms| ms.saturating_sub(now_ms).clamp(1, rows::MAX_TTL_MS));
-        self.waiting.push((Claim { key: key.clone(), owner: before.owner, ttl_ms }, entry));
+        let (claim, holder) =
+            (Claim { key: key.clone(), owner: before.owner, ttl_ms }, current.map(|it| it.owner));
+        self.waiting.push(Waiting { claim, holder, entry });
         if self.waiting.len() >= CONCURRENT_VOTES { self.vote(writer) } else { Ok(()) }
     }
 
-    /// Commits the releases, and puts the waiting claims to the vote.
+    /// Puts the waiting claims to the vote. A preview only checks that the voters are available.
     pub(crate) fn vote(&mut self, writer: &mut Writer<'_>) -> Result<(), UndoError> {
-        if self.waiting.is_empty() {
+        let waiting = std::mem::take(&mut self.waiting);
+        if waiting.is_empty() {
             return Ok(());
         }
-        let (claims, entries): (Vec<_>, Vec<_>) = std::mem::take(&mut self.waiting).into_iter().unzip();
-        let results = writer.vote(&claims)?;
+        let results = match self.failure.clone().map_or_else(|| writer.check_voters(), Err) {
+            Ok(()) if writer.options().write => hand_over(writer, &waiting)?,
+            checked => vec![checked.map(|()| true); waiting.len()],
+        };
         if results.iter().all(Result::is_err) {
             self.failure = results.first().cloned().and_then(Result::err);
         }
-        entries.into_iter().zip(results).try_for_each(|(entry, result)| {
+        waiting.into_iter().zip(results).try_for_each(|(Waiting { entry, .. }, result)| {
             writer.report(match result {
                 Ok(true) => entry,
                 Ok(false) => UndoEntry { outcome: UndoOutcome::ChangedAgain, ..entry },
-                Err(reason) => report::not_restored(entry, reason),
+                Err(reason) => {
+                    let stays = match &entry.current {
+                        Some(owner) => format!("it stays with \"{owner}\""),
+                        None => "it has no confirmed owner".to_owned(),
+                    };
+                    report::not_restored(entry, format!("{stays}: {reason}"))
+                }
             })
         })
     }
+}
+
+/// Earlier releases freed a key before its vote, and left an empty note.
+fn was_released_by_undo(period: Period<'_>, writer: &mut Writer<'_>, key: &Key) -> Result<bool, UndoError> {
+    Ok(!writer.step(|draft| Notes::read(draft, KIND, key, period.after.vector()))?.later.is_empty())
+}
+
+/// Runs the votes. Nothing is reported in between, so a client that disconnects cannot interrupt a hand-over.
+fn hand_over(writer: &mut Writer<'_>, waiting: &[Waiting]) -> Result<Vec<Result<bool, String>>, UndoError> {
+    writer.commit()?;
+    let mut handovers = Vec::new();
+    for Waiting { claim, holder, .. } in waiting {
+        let begin =
+            |from: &String| writer.step(|draft| Handover::begin(draft, &claim.key, from, &claim.owner));
+        handovers.push(holder.as_ref().map(begin).transpose()?);
+    }
+    let results = writer.vote(&Vec::from_iter(waiting.iter().map(|it| it.claim.clone())))?;
+    let node = writer.replica().node();
+    for (handover, result) in handovers.iter().zip(&results) {
+        match (handover, result) {
+            (Some(handover), Ok(true)) => writer.step(|draft| handover.complete(draft))?,
+            (Some(handover), _) => writer.step(|draft| handover.cancel(draft, node))?,
+            (None, _) => {}
+        }
+    }
+    writer.commit().map(|()| results)
 }

@@ -16,7 +16,7 @@ use numax_replica::{Draft, DraftError};
 use crate::{
     UndoError,
     diff::{RowPair, for_each_row},
-    notes::Notes,
+    notes::{self, Notes},
     period::Period,
     report,
     writer::Writer,
@@ -116,8 +116,7 @@ pub(crate) fn undo_pn(period: Period<'_>, writer: &mut Writer<'_>, key: &Key) ->
     if changes.is_empty() {
         return Ok(());
     }
-    let node = writer.replica().node();
-    let notes = writer.step(|draft| Notes::read(draft, node, Kind::PnCounter, key, period.after.vector()))?;
+    let notes = writer.step(|draft| Notes::read(draft, Kind::PnCounter, key, period.after.vector()))?;
     let noted: Option<Vec<_>> = notes.later.iter().map(|note| decode(note)).collect();
     let noted = noted.map(|spans| spans.concat());
     let remainder = changes.iter().flat_map(|span| span.remainder(noted.as_deref().unwrap_or_default()));
@@ -138,10 +137,11 @@ pub(crate) fn undo_pn(period: Period<'_>, writer: &mut Writer<'_>, key: &Key) ->
     if let Some(reason) = writer.options().counters_blocked.clone() {
         return writer.report(report::not_restored(entry, reason));
     }
-    let note = encode(&remainder);
+    let (map, note) = (notes::map()?, encode(&remainder));
+    let field = notes.next_field(writer.replica().node(), writer.options().has_older_nodes);
     writer.write(entry, |draft| {
-        notes.add(draft, note.clone())?;
-        add(draft, key, amount).or_else(|error| notes.withdraw(draft).and(Err(error)))
+        draft.map_set(&map, &field, note.clone())?;
+        add(draft, key, amount).or_else(|error| draft.map_remove(&map, &field).and(Err(error)))
     })
 }
 

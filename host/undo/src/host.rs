@@ -30,6 +30,12 @@ pub trait Host {
     /// As for [`report`](Self::report).
     fn progress(&mut self, compared: u64) -> Result<(), UndoError>;
 
+    /// Checks that a vote can succeed now.
+    ///
+    /// # Errors
+    /// Why it cannot.
+    fn check_voters(&mut self) -> Result<(), String>;
+
     /// Puts the claims to the vote. Each result says whether the claim was won, or why there was no vote.
     fn vote(&mut self, claims: &[Claim]) -> Vec<Result<bool, String>>;
 }

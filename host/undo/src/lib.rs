@@ -12,6 +12,7 @@
 //! | `later` | Remembers entries that were written and removed again after the period |
 //! | `entries`, `counters`, `windows`, `documents`, `files`, `claims` | The families |
 //! | `notes` | What earlier undos have recorded in the reserved map `__nx/undo` |
+//! | `note_cleanup` | Replaces the keys in older notes by hashes, and removes notes that are no longer needed |
 //! | `writer` | Collects writes into batches, and reports each entry once its outcome is known |
 //!
 //! Every call blocks. Run it on a blocking thread of a tokio runtime.
@@ -27,6 +28,7 @@ mod error;
 mod files;
 mod host;
 mod later;
+mod note_cleanup;
 mod notes;
 mod period;
 mod report;
@@ -37,5 +39,6 @@ mod writer;
 
 pub use error::UndoError;
 pub use host::{Claim, Host};
-pub use period::{Options, Prefix};
+pub use note_cleanup::{KeptNotes, clean_up_notes};
+pub use period::{Options, Prefixes};
 pub use run::Undo;

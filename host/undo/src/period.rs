@@ -8,60 +8,79 @@ use numax_store_tools::{escape::unescape, look::KEYVALUE_PREFIX};
 
 use crate::UndoError;
 
-/// The start of the keys that an undo may change. It is never empty.
+/// The starts of the keys that an undo may change, in order. None is empty, and no key is covered by two of them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Prefix(Bytes);
+pub struct Prefixes(Vec<Bytes>);
 
-impl Prefix {
-    /// Reads a prefix with the escapes that `numax keys` prints.
+impl Prefixes {
+    /// Reads prefixes with the escapes that `numax keys` prints. They may overlap.
     ///
     /// # Errors
-    /// What is wrong with it, and what to do.
-    pub fn parse(text: &str) -> Result<Self, String> {
-        let prefix =
-            Self(unescape(text).map_err(|error| format!("the prefix is not valid: {error}"))?.into());
-        if prefix.0.is_empty() {
+    /// What is wrong with one of them, and what to do.
+    pub fn parse<'a>(texts: impl IntoIterator<Item = &'a str>) -> Result<Self, String> {
+        let mut all = texts.into_iter().map(parse_prefix).collect::<Result<Vec<_>, _>>()?;
+        if all.is_empty() {
             return Err(
-                "the prefix is empty; name the start of the keys to restore, such as `cart:`".to_owned()
+                "there is no prefix; name the start of the keys to restore, such as `cart:`".to_owned()
             );
         }
-        if prefix.0.len() > MAX_KEY {
-            return Err(format!("the prefix is longer than any key; the limit is {MAX_KEY} bytes"));
-        }
-        if prefix.0.starts_with(RESERVED_PREFIX.as_bytes()) && !prefix.is_keyvalue() {
-            return Err(format!(
-                "keys that begin with {RESERVED_PREFIX:?} belong to the system, and undo does not change them; \
-                 for a wasi:keyvalue store, use the prefix {KEYVALUE_PREFIX}STORE/"
-            ));
-        }
-        Ok(prefix)
+        all.sort();
+        all.dedup();
+        let is_covered = |prefix: &Bytes| all.iter().any(|other| other != prefix && covers(other, prefix));
+        Ok(Self(all.iter().filter(|prefix| !is_covered(prefix)).cloned().collect()))
     }
 
-    /// Its bytes.
+    /// Each prefix.
+    pub fn iter(&self) -> impl Iterator<Item = &Bytes> {
+        self.0.iter()
+    }
+
+    /// The longest start that they all share. It can be empty.
     #[must_use]
-    pub fn bytes(&self) -> &Bytes {
-        &self.0
-    }
-
-    /// `wasi:keyvalue` stores are the only application data under reserved keys.
-    fn is_keyvalue(&self) -> bool {
-        self.0.starts_with(KEYVALUE_PREFIX.as_bytes())
+    pub fn common(&self) -> Bytes {
+        let Some((first, last)) = self.0.first().zip(self.0.last()) else { return Bytes::new() };
+        first.slice(..first.iter().zip(last).take_while(|(a, b)| a == b).count())
     }
 
     pub(crate) fn covers(&self, key: &Key) -> bool {
-        key.as_bytes().starts_with(&self.0) && (!key.is_reserved() || self.is_keyvalue())
+        self.iter().any(|prefix| covers(prefix, key.as_bytes()))
     }
+}
+
+fn parse_prefix(text: &str) -> Result<Bytes, String> {
+    let prefix = Bytes::from(unescape(text).map_err(|error| format!("the prefix is not valid: {error}"))?);
+    if prefix.is_empty() {
+        return Err("the prefix is empty; name the start of the keys to restore, such as `cart:`".to_owned());
+    }
+    if prefix.len() > MAX_KEY {
+        return Err(format!("the prefix is longer than any key; the limit is {MAX_KEY} bytes"));
+    }
+    if !covers(&prefix, &prefix) {
+        return Err(format!(
+            "keys that begin with {RESERVED_PREFIX:?} belong to the system, and undo does not change them; \
+             for a wasi:keyvalue store, use the prefix {KEYVALUE_PREFIX}STORE/"
+        ));
+    }
+    Ok(prefix)
+}
+
+/// Whether an undo of the prefix may change the key. `wasi:keyvalue` stores are the only application data under reserved keys.
+pub(crate) fn covers(prefix: &[u8], key: &[u8]) -> bool {
+    key.starts_with(prefix)
+        && (!key.starts_with(RESERVED_PREFIX.as_bytes()) || prefix.starts_with(KEYVALUE_PREFIX.as_bytes()))
 }
 
 /// How an undo runs.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// The keys that it covers.
-    pub prefix: Prefix,
+    pub prefixes: Prefixes,
     /// Whether it writes. Otherwise it only reports what it would do.
     pub write: bool,
     /// Why counters must be left alone, if they must. A node that is cut off may have taken them back already.
     pub counters_blocked: Option<String>,
+    /// Whether a node may run a release that reads only notes with keys. The notes of counters then hold their keys for now.
+    pub has_older_nodes: bool,
 }
 
 /// The states at both ends of the period.

@@ -11,7 +11,7 @@ use crate::{
     diff::{for_each_key, for_each_row},
     documents, entries, files,
     later::LaterWrites,
-    period::{Period, writes},
+    period::{Period, covers, writes},
     report,
     writer::Writer,
 };
@@ -27,7 +27,7 @@ pub struct Undo<'a> {
 }
 
 impl<'a> Undo<'a> {
-    /// `before` is the state before the period, and `after` the state at its end. Only their keys under the prefix are read.
+    /// `before` is the state before the period, and `after` the state at its end. Only their keys under the prefixes are read.
     #[must_use]
     pub fn new(replica: &'a Replica, before: &'a StateView, after: &'a StateView, options: Options) -> Self {
         let mut live = Draft::new(replica.reader(), 0);
@@ -42,7 +42,7 @@ impl<'a> Undo<'a> {
     /// Rows cannot be read.
     pub fn note_later(&mut self, op: &Op) -> Result<(), UndoError> {
         let Op { kind, key, row: RowName::Named(name), put: Some(_), .. } = op else { return Ok(()) };
-        if !self.options.prefix.covers(key) {
+        if !self.options.prefixes.covers(key) {
             return Ok(());
         }
         if *kind == Kind::CLAIMS && claims::is_win(op) {
@@ -63,26 +63,28 @@ impl<'a> Undo<'a> {
     /// # Errors
     /// See [`UndoError`].
     pub fn run(self, host: &mut dyn Host) -> Result<UndoSummary, UndoError> {
-        let (period, prefix) = (self.period, &self.options.prefix);
+        let period = self.period;
         let (past, mut votes) = ((period, &self.later), Votes::default());
         let mut writer = Writer::new(self.replica, &self.options, host);
         for kind in (1..=u8::MAX).map(Kind::from_number).filter(|kind| kind.public() == *kind) {
-            for_each_key(period, kind, prefix.bytes(), |key| {
-                let writer = &mut writer;
-                writer.progress()?;
-                match kind {
-                    _ if !prefix.covers(key) => Ok(()),
-                    Kind::Counter => counters::list_grow_only(period, writer, key),
-                    Kind::PnCounter => counters::undo_pn(period, writer, key),
-                    Kind::Register | Kind::Map | Kind::Set | Kind::List | Kind::EXPIRING => {
-                        entries::undo(past, writer, kind, key)
+            for prefix in self.options.prefixes.iter() {
+                for_each_key(period, kind, prefix, |key| {
+                    let writer = &mut writer;
+                    writer.progress()?;
+                    match kind {
+                        _ if !covers(prefix, key.as_bytes()) => Ok(()),
+                        Kind::Counter => counters::list_grow_only(period, writer, key),
+                        Kind::PnCounter => counters::undo_pn(period, writer, key),
+                        Kind::Register | Kind::Map | Kind::Set | Kind::List | Kind::EXPIRING => {
+                            entries::undo(past, writer, kind, key)
+                        }
+                        Kind::Doc => documents::undo(period, writer, key),
+                        Kind::CLAIMS => votes.undo(past, writer, key),
+                        Kind::BLOBS => files::undo(past, writer, key),
+                        _ => list_unknown(period, writer, kind, key),
                     }
-                    Kind::Doc => documents::undo(period, writer, key),
-                    Kind::CLAIMS => votes.undo(past, writer, key),
-                    Kind::BLOBS => files::undo(past, writer, key),
-                    _ => list_unknown(period, writer, kind, key),
-                }
-            })?;
+                })?;
+            }
             votes.vote(&mut writer)?;
         }
         writer.finish()

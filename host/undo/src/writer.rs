@@ -10,7 +10,7 @@ use tokio::runtime::Handle;
 use crate::{Claim, Host, Options, UndoError, report};
 
 /// The id of the operator's writes. Guest instances count from 1, so every watcher is notified.
-const OPERATOR: WriterId = WriterId::MAX;
+pub(crate) const OPERATOR: WriterId = WriterId::MAX;
 
 /// A batch with this many entries or bytes is committed. Other writers wait while it is applied, so it stays well below the limits.
 const BATCH_ENTRIES: usize = 500;
@@ -167,6 +167,10 @@ impl<'a> Writer<'a> {
             self.report(entry)?;
         }
         Ok(())
+    }
+
+    pub(crate) fn check_voters(&mut self) -> Result<(), String> {
+        self.host.check_voters()
     }
 
     /// Commits the open batch, and then puts claims to the vote.

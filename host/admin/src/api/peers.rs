@@ -2,7 +2,7 @@
 
 use axum::response::IntoResponse;
 use http::StatusCode;
-use numax_introspect::{KnownNode, MemberFacts, Problem, text};
+use numax_introspect::{FoundNode, KnownNode, MemberFacts, Problem, text};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -45,9 +45,9 @@ pub(super) async fn get_peer(node: Node, Segment(peer): Segment, format: Format)
         state: member.state.to_owned(),
         authority: None,
     });
-    let found = match KnownNode::find(known, &peer) {
+    let found = match FoundNode::find(known.map(Into::into), &peer) {
         Err(problem) if problem.status == 409 => return Err(problem.into()),
-        found => found.ok().and_then(|found| members.iter().find(|member| member.id == found.id)),
+        found => found.ok().and_then(|found| members.iter().find(|member| member.id == found.node.id)),
     };
     let found = found.ok_or_else(|| Problem::absent(format!("no peer is called {peer}")))?;
     format.respond(found, |found| text::members(std::slice::from_ref(found)))

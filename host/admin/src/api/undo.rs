@@ -13,7 +13,7 @@ const EVENTS_PER_FRAME: usize = 256;
 
 /// Take back what changed in a period
 ///
-/// Gives each entry under the prefix the value that it had before the period, unless it was changed again afterwards. Without
+/// Gives each entry under the prefixes the value that it had before the period, unless it was changed again afterwards. Without
 /// `write`, the response is a preview. Each line of the response is one event, and the last is `finished` or `failed`. The undo ends
 /// if the client disconnects, and can be run again with the times from its `started` event.
 #[utoipa::path(post, path = "/api/v1/undo", tag = "keys", request_body = UndoRequest,

@@ -18,7 +18,7 @@ use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use numax_introspect::views::Convergence;
 use numax_introspect::{
-    Activation, ClaimPage, ClaimQuery, Command, ImportOptions, Imported, KeyPage, KeyQuery, KnownNode,
+    Activation, ClaimPage, ClaimQuery, Command, FoundNode, ImportOptions, Imported, KeyPage, KeyQuery,
     ListedSnapshot, LogRecord, Problem, ReleaseQuery, Released, RetireRequest, RetiredNode, SnapshotFacts,
     SqlQuery, SqlResult, Upload, UploadMode, Uploaded, ValueQuery,
 };
@@ -91,7 +91,7 @@ impl Client {
     }
 
     /// Finds a node by its name or id.
-    pub async fn find_node(&self, name: &str) -> Result<KnownNode> {
+    pub async fn find_node(&self, name: &str) -> Result<FoundNode> {
         self.fetch(&["nodes", name], ()).await
     }
 

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use numax_crdt::{Dot, NodeId, Origin, VersionVector, mix};
 
-pub use self::status::{Status, VoterState};
+pub use self::status::{HeardNode, Status, VoterState};
 use crate::config::Config;
 use crate::event::{Effect, Event};
 use crate::message::{Answer, Beacon, MAX_HOPS, Message, Question};

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use numax_crdt::NodeId;
+
 use super::Claims;
 use crate::config::SEAT_FILE;
 use crate::message::{Phase, Profile};
@@ -36,13 +38,28 @@ impl fmt::Display for VoterState {
     }
 }
 
+/// A node that votes, is about to, or has voted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HeardNode {
+    /// Its id.
+    pub id: NodeId,
+    /// Its name, which need not be in the list.
+    pub name: String,
+    /// Its state.
+    pub state: VoterState,
+}
+
 /// The voters as one node sees them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Status {
     /// The configured voters, by name. Empty for a node that is its own sole voter without a setting.
     pub voters: Vec<(String, VoterState)>,
+    /// The nodes whose beacons arrive, and this node if it sends any.
+    pub heard: Vec<HeardNode>,
     /// Whether a majority is reachable and votes. None in a cluster without voters.
     pub has_majority: Option<bool>,
+    /// Why a claim would fail now. None with a majority, and if the protocol does not run.
+    pub why_unavailable: Option<String>,
     /// Whether this node has yet to catch up with the voters.
     pub is_catching_up: bool,
     /// What an operator should act on, one sentence each.
@@ -58,7 +75,9 @@ impl Claims {
         let has_majority = (!self.config.voters.is_empty()).then(|| self.has_majority());
         Status {
             voters: voters.collect(),
+            heard: self.heard(),
             has_majority,
+            why_unavailable: (has_majority != Some(true)).then(|| self.why_no_majority()),
             is_catching_up: self.seat.is_catching_up(),
             problems: self.problems(),
         }
@@ -68,17 +87,28 @@ impl Claims {
         self.routes.reachable(self.now).map(|(_, profile)| profile.clone()).chain([self.profile()]).collect()
     }
 
-    fn states(&self) -> impl Iterator<Item = (&str, VoterState)> {
-        let profiles = self.profiles();
-        let state = |profile: &Profile| match profile.phase {
+    fn heard(&self) -> Vec<HeardNode> {
+        let own = self.profile();
+        let all =
+            self.routes.reachable(self.now).chain(self.sends_beacons().then_some((self.config.node, &own)));
+        all.map(|(id, profile)| HeardNode { id, name: profile.name.clone(), state: self.state_of(profile) })
+            .collect()
+    }
+
+    fn state_of(&self, profile: &Profile) -> VoterState {
+        match profile.phase {
             _ if profile.list != self.list => VoterState::OtherList,
             Phase::Voting => VoterState::Voting,
             Phase::Changing | Phase::Joining => VoterState::CatchingUp,
             Phase::Failing => VoterState::Failing,
             Phase::Superseded | Phase::NotVoter => VoterState::Replaced,
-        };
+        }
+    }
+
+    fn states(&self) -> impl Iterator<Item = (&str, VoterState)> {
+        let profiles = self.profiles();
         self.config.voters.names().map(move |name| {
-            let states = profiles.iter().filter(|profile| profile.name == name).map(state);
+            let states = profiles.iter().filter(|profile| profile.name == name).map(|it| self.state_of(it));
             (name, states.min().unwrap_or(VoterState::Unreachable))
         })
     }

@@ -6,7 +6,8 @@ use std::time::Duration;
 use clap::Args;
 use numax_admin::ClientError;
 use numax_crdt::NodeId;
-use numax_introspect::{AuthorityKind, KnownNode, RetireOutcome, RetireRequest};
+use numax_introspect::format::printable;
+use numax_introspect::{AuthorityKind, FoundNode, KnownNode, RetireOutcome, RetireRequest};
 use numax_net::ca::{self, Authority};
 use numax_policy::text::parse_duration;
 use serde_json::json;
@@ -29,6 +30,9 @@ pub(crate) struct RetireArgs {
     /// How long a running node waits for a peer to store its writes, up to 1h
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = timeout)]
     timeout: Duration,
+    /// Retire a running voter even if claims then lack a majority
+    #[arg(long)]
+    ignore_voters: bool,
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -42,7 +46,7 @@ fn timeout(text: &str) -> Result<Duration, String> {
 
 pub(crate) fn run(args: &RetireArgs) -> Result<(), Failure> {
     let running = args.target.connect()?;
-    let node = find(&running, &args.name, &args.ca)?;
+    let FoundNode { node, vote_checked, .. } = find(&running, &args.name, &args.ca)?;
     let authority = match node.authority {
         Some(AuthorityKind::Operator) => Authority::open(&args.ca),
         Some(AuthorityKind::Development) => ca::user_data_dir().and_then(|data| ca::dev_authority(&data)),
@@ -56,8 +60,11 @@ pub(crate) fn run(args: &RetireArgs) -> Result<(), Failure> {
     let authority = authority.map_err(Failure::failed)?;
     let id: NodeId = node.id.parse().map_err(|_| Failure::failed("the node's response has an invalid id"))?;
     let retirement = authority.sign_retirement(id).map_err(Failure::failed)?;
-    let request =
-        RetireRequest { signed: retirement.to_string(), timeout_ms: args.timeout.as_millis() as u64 };
+    let request = RetireRequest {
+        signed: retirement.to_string(),
+        timeout_ms: args.timeout.as_millis() as u64,
+        ignore_voters: args.ignore_voters && vote_checked,
+    };
     let activity = format!("retiring {node}");
     let retired =
         running.call(async |client| with_ticks(&activity, client.retire(&node.id, &request)).await)?;
@@ -66,6 +73,7 @@ pub(crate) fn run(args: &RetireArgs) -> Result<(), Failure> {
     } else {
         report(&node, retired.outcome);
     }
+    warn_of_vote(retired.vote_warning.as_deref(), vote_checked);
     if node.authority == Some(AuthorityKind::Development) {
         return Ok(());
     }
@@ -77,7 +85,7 @@ pub(crate) fn run(args: &RetireArgs) -> Result<(), Failure> {
 }
 
 /// Asks the running node. An id that it has never seen counts only if the authority has issued it.
-fn find(running: &Running, name: &str, authority: &Path) -> Result<KnownNode, Failure> {
+fn find(running: &Running, name: &str, authority: &Path) -> Result<FoundNode, Failure> {
     match running.block_on(async |client| client.find_node(name).await) {
         Err(ClientError::Problem(problem)) if problem.detail.starts_with("there is no route") => {
             Err(Failure::failed(
@@ -85,16 +93,25 @@ fn find(running: &Running, name: &str, authority: &Path) -> Result<KnownNode, Fa
             ))
         }
         Err(ClientError::Problem(problem)) if problem.status == 404 => match issued::find(authority, name) {
-            Ok((id, Some(_))) => Ok(KnownNode {
+            Ok((id, Some(_))) => Ok(FoundNode::from(KnownNode {
                 id: id.to_string(),
                 name: String::new(),
                 state: "absent".to_owned(),
                 authority: Some(AuthorityKind::Operator),
-            }),
+            })),
             _ => Err(Failure::usage(problem)),
         },
         Err(ClientError::Problem(problem)) if problem.status == 409 => Err(Failure::usage(problem)),
         found => found.map_err(failure),
+    }
+}
+
+/// Says what the removal of a node means for claims.
+pub(super) fn warn_of_vote(warning: Option<&str>, was_checked: bool) {
+    match warning {
+        Some(warning) => eprintln!("warning: {}", Vec::from_iter(warning.lines().map(printable)).join("\n")),
+        None if was_checked => {}
+        None => eprintln!("note: if it was a voter on claims, check the voters with `numax status`"),
     }
 }
 

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use numax_introspect::FoundNode;
 use numax_net::ca::{self, Authority, IssueOptions};
 use numax_net::identity::FOLDER;
 use numax_net::join::{Invitation, InviteOptions, Token};
@@ -14,6 +15,7 @@ use numax_node::config::load;
 use numax_policy::text::parse_duration;
 use serde_json::json;
 
+use super::retire::warn_of_vote;
 use super::{issued, print, print_json};
 use crate::exit::Failure;
 use crate::node_name;
@@ -179,11 +181,11 @@ pub(crate) fn renew(args: &RenewArgs) -> Result<(), Failure> {
 
 pub(crate) fn revoke(args: &RevokeArgs) -> Result<(), Failure> {
     let authority = Authority::open(&args.ca).map_err(Failure::failed)?;
-    let (node, record) = match issued::find(&args.ca, &args.node) {
-        Ok(found) => found,
+    let ((node, record), known) = match issued::find(&args.ca, &args.node) {
+        Ok(issued) => (issued, None),
         Err(error) => {
-            let id = id_by_name(args)?.ok_or_else(|| Failure::usage(error))?;
-            issued::find(&args.ca, &id).map_err(Failure::usage)?
+            let known = look_up(args, &args.node)?.ok_or_else(|| Failure::usage(error))?;
+            (issued::find(&args.ca, &known.node.id).map_err(Failure::usage)?, Some(known))
         }
     };
     let list = authority.revoke(node).map_err(Failure::failed)?;
@@ -211,16 +213,18 @@ pub(crate) fn revoke(args: &RevokeArgs) -> Result<(), Failure> {
             list.display()
         ),
     }
+    // A revocation by id does not wait for a node that may hang.
+    let known = known.or_else(|| look_up(args, &node.to_string()).ok()?);
+    let (warning, was_checked) =
+        known.map_or((None, false), |known| (known.vote_warning, known.vote_checked));
+    warn_of_vote(warning.as_deref(), was_checked);
     Ok(())
 }
 
 /// Only nodes know names, so this asks the datastore of `--data`, or else the one of this directory.
-fn id_by_name(args: &RevokeArgs) -> Result<Option<String>, Failure> {
+fn look_up(args: &RevokeArgs, name: &str) -> Result<Option<FoundNode>, Failure> {
     let local = || load(&settings::inputs(None, BTreeMap::new())).ok().map(|config| config.datastore.value);
-    args.datastore
-        .clone()
-        .or_else(local)
-        .map_or(Ok(None), |datastore| node_name::id_of(&args.node, &datastore))
+    args.datastore.clone().or_else(local).map_or(Ok(None), |datastore| node_name::find(name, &datastore))
 }
 
 fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {

@@ -129,6 +129,8 @@ fn replication(page: &mut Page, cluster: &ClusterMeters) {
     page.counter("numax_copies_writes_total", "Writes that needed more than one copy.")
         .by("result", &cluster.copy_results);
     page.counter("numax_claims_total", "Claims made on this node.").by("result", &cluster.claim_results);
+    page.gauge("numax_claim_conflicts", "Claimed keys that have more than one owner.")
+        .value(cluster.claim_conflicts);
     page.counter("numax_pushes_dropped_total", "Batches that did not fit a queue and are fetched later.")
         .value(cluster.pushes_dropped);
     page.counter("numax_messages_dropped_total", "Published messages that did not fit a link's queue.")

@@ -7,6 +7,7 @@
 mod calls;
 mod catch_up;
 mod findings;
+mod former;
 mod pair;
 mod report;
 mod retirement;
@@ -38,6 +39,7 @@ use crate::names::Names;
 pub(crate) use calls::Outgoing;
 use calls::{Calls, Request};
 use findings::Findings;
+pub(crate) use former::{Sighting, sightings};
 use pair::Outcome;
 pub(crate) use report::Report;
 use sessions::Sessions;
@@ -88,6 +90,8 @@ struct State {
     /// Set later, because a node's modules are created after its cluster has started.
     module_versions: Option<ModuleVersions>,
     sessions: Sessions,
+    /// See [`Report::history_start_ms`].
+    history_start_ms: u64,
     findings: Findings,
     last: Option<Comparison>,
     is_rechecking: bool,
@@ -151,6 +155,7 @@ impl Inspector {
                 .filter_map(|(id, peer)| Some((id, (peer.lag?.as_millis() as u64, peer.lacks?))))
                 .collect(),
             findings,
+            history_start_ms: Some(lock(&self.state).history_start_ms),
             ..Report::local(Some(&self.node.replica), &self.node.history)
         };
         match module_versions {
@@ -290,6 +295,7 @@ impl Inspector {
             }
             Request::Retire(request) => Ok(json!(self.hand_over_and_retire(request).await.map(drop))),
             Request::Heads => Ok(json!(self.own_heads().await?)),
+            Request::Named(text) => Ok(json!(self.named(&text))),
             Request::Stores(batches) => self.stores(&batches).await.map(Value::Bool),
         }
     }

@@ -30,6 +30,9 @@ pub(crate) struct Report {
     pub modules: Option<BTreeMap<String, String>>,
     /// The version and state of each module, by module name. Older versions do not send it.
     pub versions: Option<BTreeMap<String, ModuleVersion>>,
+    /// The node can undo nothing before this time, in Unix milliseconds. It is 0 until the node has notes of undos to clean up.
+    /// Older versions do not send it, and read only the notes that hold keys.
+    pub history_start_ms: Option<u64>,
     /// How far that clock is ahead of this node's. The receiver computes it.
     #[serde(skip)]
     pub clock_offset_ms: Option<i64>,

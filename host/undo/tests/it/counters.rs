@@ -1,9 +1,9 @@
 //! Counters are taken back once.
 
 use numax_introspect::UndoOutcome::{AlreadyRestored, ChangedAgain, NotRestored, Restored};
-use numax_undo::Options;
+use numax_undo::{KeptNotes, Options, clean_up_notes};
 
-use crate::node::{HOUR, Node, Period, Recorder, key, nodes, options, outcomes, sync};
+use crate::node::{HOUR, Node, Period, RUNTIME, Recorder, key, nodes, options, outcomes, sync};
 
 fn add(node: &Node, by: i64) {
     node.turn(|draft| match by > 0 {
@@ -59,6 +59,55 @@ fn what_two_nodes_took_back_at_once_is_corrected_by_the_next_undo() {
     sync(&[&one, &two]);
     assert_eq!((outcomes(&two.undo(&period)), value(&two)), (vec![("a", Restored)], 0));
     assert_eq!((outcomes(&two.undo(&period)), value(&two)), (vec![("a", AlreadyRestored)], 0));
+}
+
+#[test]
+fn overlapping_prefixes_take_a_counter_back_once() {
+    let [node] = nodes();
+    let period = node.during(|| {
+        add(&node, 5);
+        ["b1", "c"].into_iter().for_each(|name| node.set(name, "bad"));
+    });
+    let mut host = Recorder::default();
+    node.undo_with(&period, options("b1,a,b,a"), &mut host).unwrap();
+    assert_eq!((outcomes(&host.entries), value(&node)), (vec![("a", Restored), ("b1", Restored)], 0));
+}
+
+fn clean_up(node: &Node, history_start_ms: Option<u64>) -> KeptNotes {
+    let _runtime = RUNTIME.enter();
+    clean_up_notes(&node.replica, history_start_ms).unwrap()
+}
+
+#[test]
+fn notes_with_keys_still_count_after_two_nodes_have_hashed_them() {
+    let [one, two] = nodes();
+    let period = one.during(|| add(&one, 5));
+    let with_keys = Options { has_older_nodes: true, ..options("a") };
+    let undo = one.during(|| one.undo_with(&period, with_keys, &mut Recorder::default()).unwrap());
+    sync(&[&one, &two]);
+    let noted = clean_up(&one, None);
+    assert!(noted.has_keys);
+    one.wait(HOUR);
+    for node in [&one, &two] {
+        clean_up(node, Some(0));
+    }
+    sync(&[&one, &two]);
+    assert_eq!(clean_up(&two, None), KeptNotes { has_keys: false, ..noted });
+    assert_eq!((outcomes(&two.undo(&period)), value(&two)), (vec![("a", AlreadyRestored)], 0));
+    // The note belongs to this period, although its hashed form was written later.
+    assert_eq!((two.undo(&Period(period.0, undo.1)), value(&two)), (vec![], 0));
+}
+
+#[test]
+fn a_note_holds_no_key_and_stays_until_the_history_starts_after_it() {
+    let [node] = nodes();
+    node.undo(&node.during(|| add(&node, 5)));
+    let kept = clean_up(&node, None);
+    let time_ms = kept.oldest_ms.unwrap();
+    assert_eq!((kept.has_keys, time_ms), (false, node.replica.now_ms()));
+    assert_eq!(clean_up(&node, Some(time_ms)), kept);
+    clean_up(&node, Some(time_ms + 1));
+    assert_eq!(clean_up(&node, None), KeptNotes::default());
 }
 
 #[test]

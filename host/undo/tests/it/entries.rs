@@ -3,7 +3,7 @@
 use numax_crdt::{Batch, Hlc, Kind};
 use numax_introspect::UndoOutcome::{AlreadyRestored, ChangedAgain, NotRestored, Restored};
 use numax_replica::Place;
-use numax_undo::{Options, Prefix, UndoError};
+use numax_undo::{Options, Prefixes, UndoError};
 
 use crate::node::{HOUR, Recorder, key, nodes, options, outcomes, sync};
 
@@ -193,6 +193,6 @@ fn reserved_keys_are_never_changed_except_those_of_a_named_keyvalue_store() {
     for (prefix, words) in
         [("", "empty"), ("__nx/", "system"), ("__nx/releases", "system"), (r"\q", "not valid")]
     {
-        assert!(Prefix::parse(prefix).unwrap_err().contains(words), "{prefix}");
+        assert!(Prefixes::parse(["a", prefix]).unwrap_err().contains(words), "{prefix}");
     }
 }

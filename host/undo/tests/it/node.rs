@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock};
 use numax_crdt::{Batch, Key, NodeId};
 use numax_introspect::{UndoEntry, UndoOutcome};
 use numax_replica::{Draft, DraftError, Given, Replica, ReplicaConfig, at_rest::StateView};
-use numax_undo::{Claim, Host, Options, Prefix, Undo, UndoError};
+use numax_undo::{Claim, Host, Options, Prefixes, Undo, UndoError};
 use tokio::runtime::{Builder, Runtime};
 
 pub static RUNTIME: LazyLock<Runtime> =
@@ -123,8 +123,10 @@ impl Node {
     }
 }
 
-pub fn options(prefix: &str) -> Options {
-    Options { prefix: Prefix::parse(prefix).unwrap(), write: true, counters_blocked: None }
+/// The prefixes are separated by commas.
+pub fn options(prefixes: &str) -> Options {
+    let prefixes = Prefixes::parse(prefixes.split(',')).unwrap();
+    Options { prefixes, write: true, counters_blocked: None, has_older_nodes: false }
 }
 
 /// The key and the outcome of each entry, sorted by key.
@@ -134,13 +136,15 @@ pub fn outcomes(entries: &[UndoEntry]) -> Vec<(&str, UndoOutcome)> {
     all
 }
 
+pub type Vote = Result<bool, String>;
+
 #[derive(Default)]
 pub struct Recorder<'a> {
     pub entries: Vec<UndoEntry>,
     /// Is called with the progress. The undo is interrupted if it returns false.
     pub on_progress: Option<&'a dyn Fn(u64) -> bool>,
-    /// Decides a vote. Without it, the voters are unavailable.
-    pub voters: Option<&'a dyn Fn(&Claim) -> bool>,
+    /// Decides a vote. Without it, the voters are known to be unavailable.
+    pub voters: Option<&'a dyn Fn(&Claim) -> Vote>,
 }
 
 impl Host for Recorder<'_> {
@@ -153,10 +157,11 @@ impl Host for Recorder<'_> {
         self.on_progress.is_none_or(|go_on| go_on(compared)).then_some(()).ok_or(UndoError::Interrupted)
     }
 
-    fn vote(&mut self, claims: &[Claim]) -> Vec<Result<bool, String>> {
-        claims
-            .iter()
-            .map(|claim| self.voters.map(|vote| vote(claim)).ok_or("no majority".to_owned()))
-            .collect()
+    fn check_voters(&mut self) -> Result<(), String> {
+        self.voters.map(drop).ok_or("no majority".to_owned())
+    }
+
+    fn vote(&mut self, claims: &[Claim]) -> Vec<Vote> {
+        claims.iter().map(self.voters.unwrap()).collect()
     }
 }

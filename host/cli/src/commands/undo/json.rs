@@ -33,7 +33,8 @@ impl Output {
         let rest = json!({
             "from": from,
             "to": to,
-            "prefix": args.prefix,
+            "prefix": args.prefixes.first(),
+            "prefixes": args.prefixes,
             "preview": !args.yes,
             "unreachable": facts.unreachable,
             "notes": facts.notes,

@@ -7,6 +7,7 @@ use std::io::Write;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use numax_admin::ClientError;
 use numax_introspect::format::{counted, printable};
 use numax_introspect::{UndoEvent, UndoRequest};
 
@@ -19,15 +20,15 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Args)]
 pub(crate) struct UndoArgs {
-    /// The first moment of the period: RFC 3339, or a form such as "10m ago"
+    /// The first moment of the period: RFC 3339, a Unix time, or a form such as "10m ago"
     #[arg(long, value_name = "TIME")]
     from: String,
     /// The last moment of the period [default: now]
     #[arg(long, value_name = "TIME")]
     to: Option<String>,
-    /// Only keys that start with this; it must not be empty
-    #[arg(long, value_name = "PREFIX")]
-    prefix: String,
+    /// Only keys that start with this; it must not be empty (repeatable)
+    #[arg(long = "prefix", value_name = "PREFIX", required = true)]
+    prefixes: Vec<String>,
     /// Write the changes, instead of previewing them
     #[arg(long)]
     yes: bool,
@@ -55,7 +56,9 @@ pub(crate) fn run(args: &UndoArgs) -> Result<(), Failure> {
     let request = UndoRequest {
         from: args.from.clone(),
         to: args.to.clone(),
-        prefix: args.prefix.clone(),
+        // A single prefix is sent in the form that older nodes know.
+        prefix: args.prefixes.first().cloned(),
+        prefixes: args.prefixes.iter().skip(1).cloned().collect(),
         write: args.yes,
         ignore_unreachable: args.ignore_unreachable,
     };
@@ -64,7 +67,7 @@ pub(crate) fn run(args: &UndoArgs) -> Result<(), Failure> {
     let show = |event| match event {
         UndoEvent::Started { from, to } => {
             let verb = if args.yes { "undoing" } else { "preview of undoing" };
-            say(&format!("{verb} the changes under {} from {from} to {to}", args.prefix));
+            say(&format!("{verb} the changes under {} from {from} to {to}", args.prefixes.join(" and ")));
             facts.period = Some((from, to));
         }
         UndoEvent::Progress { activity } => {
@@ -86,7 +89,12 @@ pub(crate) fn run(args: &UndoArgs) -> Result<(), Failure> {
         UndoEvent::Finished(_) | UndoEvent::Failed { .. } => {}
     };
     let result = args.target.connect()?.block_on(async |client| client.undo(&request, show).await);
-    let result = result.map_err(new_route_failure);
+    let result = result.map_err(|error| match error {
+        ClientError::Problem(problem) if problem.detail.contains("unknown field `prefixes`") => Failure::failed(
+            "that node runs an older numax, which takes only one --prefix; nothing was changed. Upgrade it, or ask another node",
+        ),
+        error => new_route_failure(error),
+    });
     let Some((from, to)) = &facts.period else { return result.map(drop) };
     if args.json {
         json.finish(args, &facts, result.as_ref())?;
@@ -129,11 +137,10 @@ impl UndoArgs {
     fn command(&self, from: &str, to: &str, yes: bool) -> String {
         let mut words = vec![format!("numax undo --from {from} --to {to}")];
         // A separate value that starts with a dash would be read as a flag.
-        words.push(format!(
-            "--prefix{}{}",
-            if self.prefix.starts_with('-') { "=" } else { " " },
-            quoted(&self.prefix)
-        ));
+        let flag = |prefix: &String| {
+            format!("--prefix{}{}", if prefix.starts_with('-') { "=" } else { " " }, quoted(prefix))
+        };
+        words.extend(self.prefixes.iter().map(flag));
         words.extend(target_flags().iter().map(|word| quoted(word)));
         words.extend(self.ignore_unreachable.then(|| "--ignore-unreachable".to_owned()));
         words.extend(yes.then(|| "--yes".to_owned()));

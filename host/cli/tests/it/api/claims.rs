@@ -86,3 +86,30 @@ fn the_status_shows_the_voters_and_when_their_majority_is_lost() {
         assert!(metrics(&a).lines().any(|exported| exported == line), "{line}");
     }
 }
+
+#[test]
+fn the_status_and_a_metric_report_a_key_with_two_owners_until_one_is_released() {
+    let site = Site::new();
+    for (data, owner) in [("a", "ada"), ("b", "bob")] {
+        let _alone = site.serve(data, "");
+        write_claims(&site, &[("name:k", owner), ("name:same", "eve")]);
+        site.numax(&format!("import claims.jsonl --data {data}")).expect(0, &[]);
+    }
+    let a = site.serve("a", "--listen 127.0.0.1:0");
+    let b = site.serve("b", &format!("--listen 127.0.0.1:0 --peer {}", a.listener("cluster")));
+    let reports =
+        |node: &Node, keys: u8| metrics(node).contains(&format!("\nnumax_claim_conflicts {keys}\n"));
+    until("both report the key", || reports(&a, 1) && reports(&b, 1));
+    drop(b);
+    let b = site.serve("b", &format!("--listen 127.0.0.1:0 --peer {}", a.listener("cluster")));
+    until("a restarted node finds it again", || reports(&b, 1));
+    let status = site.numax("status --data a").out;
+    assert!(
+        status.contains("name:k has two owners: ada, bob") && status.contains("claims release"),
+        "{status}"
+    );
+
+    site.numax("claims release name:k bob --data a").expect(0, &[]);
+    until("it is resolved", || reports(&a, 0) && reports(&b, 0));
+    assert!(!site.numax("status --data a").out.contains("owners"));
+}

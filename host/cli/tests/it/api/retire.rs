@@ -144,3 +144,78 @@ fn a_node_is_revoked_by_its_name_and_then_retired_without_a_hand_over() {
     assert!(site.numax("retire two --data a").expect(0, &[]).out.contains("it was revoked"));
     until_forgotten(&one, &id(&two));
 }
+
+/// Starts a node of a cluster with voters. Its datastore is named after it.
+fn start_voter(site: &Site, name: &str, voters: &str, peer: Option<&Node>) -> Node {
+    let flag = peer.map(|peer| format!("--peer {}", peer.listener("cluster"))).unwrap_or_default();
+    site.serve(name, &format!("--node-name {name} --listen 127.0.0.1:0 --voter {voters} {flag}"))
+}
+
+fn three_voters(site: &Site) -> [Node; 3] {
+    for line in ["init", "issue --data a", "issue --data b", "issue --data c"] {
+        site.numax(&format!("ca {line}")).expect(0, &[]);
+    }
+    let a = start_voter(site, "a", "a,b,c", None);
+    let [b, c] = ["b", "c"].map(|name| start_voter(site, name, "a,b,c", Some(&a)));
+    for data in ["a", "b"] {
+        until("all vote", || {
+            site.numax(&format!("status --data {data}")).out.contains("a, b, c; a majority")
+        });
+    }
+    [a, b, c]
+}
+
+#[test]
+fn a_running_voter_that_the_majority_needs_is_retired_only_with_the_override() {
+    let site = Site::new();
+    let [a, b, _c] = three_voters(&site);
+    site.numax("retire c --data a").expect(0, &["c is still in the voter list"]);
+    for data in ["a", "b"] {
+        let steps = [
+            "b was not retired",
+            "1. restart every node, also b, with --voter a --voter b",
+            "--ignore-voters",
+        ];
+        until("the retirement of c is known", || b.get("nodes/c")["state"] == "retired");
+        site.numax(&format!("retire b --data {data}")).expect(1, &steps);
+    }
+    assert!(write(&b, "still"));
+    assert_eq!(a.get("node")["majority_reachable"], true);
+    site.numax("retire b --data a --ignore-voters").expect(0, &["claims fail without b"]);
+}
+
+#[test]
+fn revoking_a_voter_and_retiring_a_lost_one_say_that_claims_fail() {
+    let site = Site::new();
+    let [a, b, mut c] = three_voters(&site);
+    c.process.signal("TERM");
+    c.process.end().expect(0, &[]);
+    until("c is missed", || a.get("node")["voters"][2]["state"] == "unreachable");
+    site.numax(&format!("ca revoke {} --data a", id(&b))).expect(0, &["claims fail without b"]);
+    until("b is revoked", || a.get("nodes/b")["state"] == "revoked");
+    site.numax("retire c --data a").expect(0, &["claims fail without c", "missing voters (b, c)"]);
+}
+
+#[test]
+fn a_lost_namesake_counts_although_only_a_peer_remembers_it() {
+    let site = Site::new();
+    for line in ["init", "issue --data a", "issue --data b", "issue --data c"] {
+        site.numax(&format!("ca {line}")).expect(0, &[]);
+    }
+    let one = start(&site, "a", "one", None);
+    let old = start(&site, "b", "two", Some(&one));
+    let lost = id(&old);
+    let file = site.path().join("a/known-nodes.json");
+    until("the name is saved", || std::fs::read_to_string(&file).is_ok_and(|text| text.contains(&lost)));
+    drop((one, old));
+    let one = site.serve("a", "--node-name one --listen 127.0.0.1:0");
+    let new = start(&site, "c", "two", Some(&one));
+    for line in ["retire two", "ca revoke two", "log export --origin two"] {
+        let listed = [&format!("{lost}  absent\n    last seen"), &format!("{}  alive", id(&new))];
+        site.numax(&format!("{line} --data c")).expect(2, &listed.map(String::as_str));
+    }
+    new.call("GET nodes/two", "").problem(409, &lost);
+    site.numax(&format!("retire {lost} --data c")).expect(0, &[]);
+    until("the retirement is known", || one.get(&format!("nodes/{lost}"))["state"] == "retired");
+    site.numax("log export --origin two --data a").expect(2, &[&lost, &id(&new)]);
+}

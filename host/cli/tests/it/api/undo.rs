@@ -152,3 +152,87 @@ fn an_unreachable_node_is_named_and_holds_counters_back() {
     assert_eq!((&report["unreachable"], &report["summary"]["restored"]), (&json!(["b"]), &json!(1)));
     assert_eq!(serde_json::from_str::<Value>(&export(&site, "a")).unwrap()["value"], 0);
 }
+
+fn claim(site: &Site, key: &str, owner: &str) -> bool {
+    site.write(
+        "claim.jsonl",
+        json!({ "family": "claims", "key": key, "value": { "owner": owner } }).to_string(),
+    );
+    site.numax("import claim.jsonl --data a").code == Some(0)
+}
+
+#[test]
+fn a_record_and_its_claim_come_back_together_or_the_claim_stays_with_its_owner() {
+    let site = Site::new();
+    let flags = "--listen 127.0.0.1:0 --voter a --voter b";
+    let a = site.serve("a", &format!("--node-name a {flags}"));
+    let start_b = || site.serve("b", &format!("--node-name b {flags} --peer {}", a.listener("cluster")));
+    let b = start_b();
+    until("the key is claimed", || claim(&site, "name:k", "ada"));
+    set(&a, "user:ada", "registers", json!("k"));
+    let from = moment();
+    site.numax("remove user:ada --data a").expect(0, &[]);
+    site.numax("claims release name:k ada --data a").expect(0, &[]);
+    until("the key has changed hands", || claim(&site, "name:k", "bob"));
+    drop(b);
+    let owners =
+        || Vec::from_iter(a.get("claims")["claims"].as_array().unwrap().iter().map(|it| it["owner"].clone()));
+
+    let undo = format!("undo --from {from} --prefix user: --prefix name: --prefix user:a --data a");
+    until("b is missed", || a.get("node")["majority_reachable"] == false);
+    let preview = site.numax(&undo).expect(0, &["--prefix user: --prefix name: --prefix user:a"]);
+    assert!(preview.out.contains("not restored   claims name:k  it stays with \"bob\""), "{}", preview.out);
+    assert!(preview.out.ends_with("would restore 1 entry; 1 cannot be restored\n"), "{}", preview.out);
+    let write = suggested(&preview.err, "to write this, run: ");
+    site.numax(write).expect(1, &["1 entry could not be restored"]);
+    assert_eq!(owners(), ["bob"]);
+
+    let _b = start_b();
+    until("the claim is restored", || site.numax(write).code == Some(0));
+    assert_eq!(owners(), ["ada"]);
+    let report: Value = serde_json::from_str(&site.numax(&format!("{write} --json")).out).unwrap();
+    assert_eq!((&report["prefix"], &report["prefixes"][1]), (&json!("user:"), &json!("name:")));
+    assert_eq!(report["summary"]["already_restored"], 2);
+    site.numax("get __nx/undo --data a").expect(1, &[]);
+}
+
+#[test]
+fn a_counters_note_holds_its_key_only_while_a_node_may_be_older() {
+    let site = Site::new();
+    let a = site.serve("a", "--node-name a --listen 127.0.0.1:0");
+    let start_b =
+        || site.serve("b", &format!("--node-name b --listen 127.0.0.1:0 --peer {}", a.listener("cluster")));
+    let b = start_b();
+    until("both are ready", || [&a, &b].iter().all(|node| node.call("GET ready", "").status == 200));
+    let from = moment();
+    for key in ["shop:ada", "shop:bob"] {
+        set(&a, key, "pn-counters", json!(5));
+    }
+    let undo = format!("undo --from {from} --to {} --yes", moment());
+    let notes = || site.numax("get __nx/undo --data a").expect(0, &[]).out;
+    site.numax(&format!("{undo} --prefix shop:ada --data a")).expect(0, &[]);
+    assert!(!notes().contains("shop:"));
+
+    drop(b);
+    site.numax(&format!("{undo} --prefix shop:bob --ignore-unreachable --data a")).expect(0, &[]);
+    assert!(notes().contains("shop:bob"));
+    let _b = start_b();
+    until("the key is replaced by its hash", || !notes().contains("shop:"));
+    let again = site.numax(&format!("{undo} --prefix shop: --data a")).expect(0, &[]).out;
+    assert_eq!(again, "restored 0 entries; 2 already restored\n");
+}
+
+#[test]
+fn a_note_is_removed_once_the_history_starts_after_it() {
+    let site = Site::new();
+    let node = site.serve("d", "--op-log-budget 128KiB");
+    let from = moment();
+    set(&node, "shop:stock", "pn-counters", json!(5));
+    site.numax(&format!("undo --from {from} --prefix shop: --yes --data d")).expect(0, &[]);
+    site.numax("get __nx/undo --data d").expect(0, &[]);
+    until("the log is trimmed and the note is gone", || {
+        set(&node, "filler", "registers", json!(moment().repeat(4000)));
+        site.numax("get __nx/undo --data d").code == Some(1)
+    });
+    site.numax(&format!("undo --from {from} --prefix shop: --data d")).expect(1, &["history"]);
+}

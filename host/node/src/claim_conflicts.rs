@@ -1,0 +1,146 @@
+//! The task that looks for claimed keys with more than one owner, for `numax status` and the metrics. Neither reads any rows.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use numax_claims::{Conflicts, rows};
+use numax_crdt::{Kind, Range};
+use numax_introspect::Trouble;
+use numax_introspect::format::{clip, count};
+use numax_replica::{Draft, DraftError, Replica};
+use numax_store_tools::escape::escape;
+use numax_tasks::spawn_blocking;
+use tokio::sync::broadcast::error::RecvError;
+use tokio::time::{Instant, sleep, sleep_until};
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::datastore::Datastore;
+use crate::lock::lock;
+
+/// How often the task looks for work. Changes of one key within this time cost one read.
+const TICK: Duration = Duration::from_millis(500);
+
+/// The pause between two steps, in which the task reads the applied batches.
+const STEP_PAUSE: Duration = Duration::from_millis(5);
+
+/// The pause after a scan of all keys is this many times as long as the scan, so scans use at most 2 % of a core.
+const SCAN_PAUSE_FACTOR: u32 = 50;
+
+/// The number of keys, and of owners for each, that the status names.
+const LISTED: usize = 3;
+
+/// Characters of a key or an owner in the status.
+const SHOWN_CHARS: usize = 120;
+
+#[derive(Default)]
+struct Found {
+    keys: u64,
+    troubles: Vec<Trouble>,
+}
+
+/// The running task. It ends when this is dropped.
+pub(crate) struct ConflictWatch {
+    found: Arc<Mutex<Found>>,
+    _task: AbortOnDropHandle<()>,
+}
+
+impl ConflictWatch {
+    /// The task waits until somebody opens the datastore.
+    pub(crate) fn start(datastore: Arc<Datastore>) -> Arc<Self> {
+        let found = Arc::<Mutex<Found>>::default();
+        let shared = found.clone();
+        let task = numax_tasks::spawn(async move {
+            datastore.wait().await;
+            if let Some(open) = datastore.opened() {
+                run(&open.replica, &shared).await;
+            }
+        });
+        Arc::new(Self { found, _task: AbortOnDropHandle::new(task) })
+    }
+
+    /// The number of keys with more than one owner.
+    pub(crate) fn keys(&self) -> u64 {
+        lock(&self.found).keys
+    }
+
+    pub(crate) fn troubles(&self) -> Vec<Trouble> {
+        lock(&self.found).troubles.clone()
+    }
+}
+
+async fn run(replica: &Replica, found: &Mutex<Found>) {
+    // A node without claims does not pay for following every batch.
+    while !has_claims(replica).await {
+        sleep(2 * TICK).await;
+    }
+    let (mut applied, mut conflicts) = (replica.applied(), Conflicts::default());
+    let (mut next_step, mut next_scan) = (Instant::now(), Instant::now());
+    while !replica.is_closed() {
+        tokio::select! {
+            biased;
+            () = sleep_until(next_step) => {}
+            notice = applied.recv() => {
+                match notice {
+                    Ok(notice) => conflicts.note(&notice),
+                    Err(RecvError::Lagged(_)) => conflicts.request_scan(),
+                    Err(RecvError::Closed) => return,
+                }
+                continue;
+            }
+        }
+        let began = Instant::now();
+        if next_scan <= began {
+            conflicts.start_scan_if_needed();
+        }
+        if conflicts.has_work() {
+            let (mut draft, is_scanning) = (draft(replica), conflicts.is_scanning());
+            let step =
+                move || (conflicts.step(&mut draft).and_then(|()| describe(&conflicts, &draft)), conflicts);
+            let Ok((result, returned)) = spawn_blocking(step).await else { return };
+            conflicts = returned;
+            match result {
+                Ok(described) => *lock(found) = described,
+                // The replica reports a failing engine by itself.
+                Err(_) => conflicts.request_scan(),
+            }
+            if is_scanning {
+                next_scan = next_scan.max(began) + began.elapsed() * SCAN_PAUSE_FACTOR;
+            }
+        }
+        next_step = Instant::now() + if conflicts.has_work() { STEP_PAUSE } else { TICK };
+    }
+}
+
+fn draft(replica: &Replica) -> Draft {
+    let mut draft = Draft::new(replica.reader(), 0);
+    draft.load_inline(true);
+    draft
+}
+
+async fn has_claims(replica: &Replica) -> bool {
+    let mut draft = draft(replica);
+    let is_empty =
+        move || draft.keys(Kind::CLAIMS, &Range::default(), 1).is_ok_and(|page| page.items.is_empty());
+    !spawn_blocking(is_empty).await.unwrap_or(false)
+}
+
+fn describe(conflicts: &Conflicts, draft: &Draft) -> Result<Found, DraftError> {
+    let shown = |bytes: &[u8]| clip(&escape(bytes), SHOWN_CHARS);
+    let mut troubles = Vec::new();
+    for key in conflicts.keys().iter().take(LISTED) {
+        let entries = rows::read(draft, key)?;
+        let (key, owners) = (shown(key.as_bytes()), rows::owners(&entries));
+        let names = Vec::from_iter(owners.iter().take(LISTED).map(|owner| shown(owner.as_bytes())));
+        let number = if owners.len() == 2 { "two".to_owned() } else { owners.len().to_string() };
+        troubles.push(Trouble {
+            what: format!("the claimed key {key} has {number} owners: {}", names.join(", ")),
+            next: "choose one, and run `numax claims release KEY OWNER` for each other owner".to_owned(),
+        });
+    }
+    let keys = conflicts.keys().len() as u64;
+    troubles.extend((keys > LISTED as u64).then(|| Trouble {
+        what: format!("in all, {} claimed keys have more than one owner", count(keys)),
+        next: "`numax claims` lists such a key once for each owner".to_owned(),
+    }));
+    Ok(Found { keys, troubles })
+}
