@@ -1,9 +1,10 @@
 //! The variables that a module names and the node supplies.
 //!
 //! For the variable `KEY` of the module `shop`, the node looks for `shop.KEY` and then for `KEY`. It looks for each in
-//! `secrets.dir`, then in `secrets.env_file`, then in its own environment. No error contains a value.
+//! `secrets.dir`, then in `secrets.env_file`, then in its own environment. No error or warning contains a value.
 
 mod env_file;
+mod text;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,6 +13,7 @@ use std::path::{Path, PathBuf};
 
 use numax_policy::Policy;
 
+use self::env_file::Entries;
 use crate::config::{ModuleConfig, NodeConfig};
 
 /// The node reads its tokens, bucket keys and collector headers from variables with these prefixes. A module gets such a
@@ -85,7 +87,7 @@ pub(crate) fn check_grants(module: &ModuleConfig, policy: &Policy) -> Result<(),
     hidden.map_or(Ok(()), |name| Err(VariableError::NotGranted { module: module.name(), name: name.clone() }))
 }
 
-/// Reads the values of the variables that a module names. Blocks.
+/// Reads the values of the variables that a module names, and logs a warning for each ambiguous one. Blocks.
 ///
 /// It reads until two readings agree. Kubernetes replaces all files of a Secret at once, and a module must not get an
 /// old user name with a new password.
@@ -95,10 +97,15 @@ pub(crate) fn check_grants(module: &ModuleConfig, policy: &Policy) -> Result<(),
 pub fn resolve(node: &NodeConfig, module: &ModuleConfig) -> Result<Values, VariableError> {
     let (sources, names, module) = (Sources::new(node), names(module), module.name());
     let mut values = sources.read(&module, &names);
+    let mut warnings = Vec::new();
     for _ in 0..MAX_REREADS {
-        if std::mem::replace(&mut values, sources.read(&module, &names)) == values {
+        warnings.clear();
+        if std::mem::replace(&mut values, sources.read_and_warn(&module, &names, &mut warnings)) == values {
             break;
         }
+    }
+    for warning in warnings {
+        tracing::warn!(module, "{warning}");
     }
     values
 }
@@ -135,14 +142,23 @@ impl Sources {
 
     /// Reads a module's variables once. Blocks.
     pub(crate) fn read(&self, module: &str, names: &[String]) -> Result<Values, VariableError> {
+        self.read_and_warn(module, names, &mut Vec::new())
+    }
+
+    fn read_and_warn(
+        &self,
+        module: &str,
+        names: &[String],
+        warnings: &mut Vec<String>,
+    ) -> Result<Values, VariableError> {
         if !names.iter().all(|name| is_variable_name(name)) {
             return Err(VariableError::Name);
         }
-        let in_file = if names.is_empty() { Values::new() } else { self.read_env_file()? };
+        let in_file = if names.is_empty() { Entries::new() } else { self.read_env_file(warnings)? };
         let (mut values, mut missing) = (Values::new(), Vec::new());
         for name in names {
-            let value = match self.find(&format!("{module}.{name}"), &in_file)? {
-                None if !is_reserved(name) => self.find(name, &in_file)?,
+            let value = match self.find(&format!("{module}.{name}"), &in_file, warnings)? {
+                None if !is_reserved(name) => self.find(name, &in_file, warnings)?,
                 value => value,
             };
             match value {
@@ -153,23 +169,52 @@ impl Sources {
         if missing.is_empty() { Ok(values) } else { Err(self.missing(module, &missing)) }
     }
 
-    fn find(&self, entry: &str, in_file: &Values) -> Result<Option<String>, VariableError> {
-        let in_dir = self.read_from_dir(entry)?;
-        Ok(in_dir.or_else(|| in_file.get(entry).cloned()).or_else(|| std::env::var(entry).ok()))
+    fn find(
+        &self,
+        entry: &str,
+        in_file: &Entries,
+        warnings: &mut Vec<String>,
+    ) -> Result<Option<String>, VariableError> {
+        if let Some(value) = self.read_from_dir(entry, warnings)? {
+            return Ok(Some(value));
+        }
+        let Some((path, found)) = self.env_file.as_ref().zip(in_file.get(entry)) else {
+            return Ok(std::env::var(entry).ok());
+        };
+        warnings.extend(found.ambiguity.map(|why| format!("{}: the value of {entry} {why}", path.display())));
+        Ok(Some(found.value.clone()))
     }
 
-    fn read_from_dir(&self, entry: &str) -> Result<Option<String>, VariableError> {
+    fn read_from_dir(
+        &self,
+        entry: &str,
+        warnings: &mut Vec<String>,
+    ) -> Result<Option<String>, VariableError> {
         // The name of a configured module can contain a path separator.
         let is_file_name = Path::new(entry).file_name().is_some_and(|name| name == entry);
         let Some(dir) = self.dir.as_ref().filter(|_| is_file_name) else { return Ok(None) };
-        let Some(text) = self.read_file(&dir.join(entry))? else { return Ok(None) };
+        let path = dir.join(entry);
+        let Some(text) = self.read_file(&path)? else { return Ok(None) };
         // Editors and `echo` add a line ending that is not part of the value.
-        Ok(Some(text.strip_suffix("\r\n").or_else(|| text.strip_suffix('\n')).unwrap_or(&text).to_owned()))
+        let value = text.strip_suffix("\r\n").or_else(|| text.strip_suffix('\n')).unwrap_or(&text);
+        let path = path.display();
+        if value.is_empty() {
+            warnings.push(format!("{path} is empty, so the module gets an empty value"));
+        } else if value.ends_with(char::is_whitespace) {
+            warnings.push(format!(
+                "{path} ends with spaces or a blank line, which the module gets as part of the value"
+            ));
+        }
+        Ok(Some(value.to_owned()))
     }
 
-    fn read_env_file(&self) -> Result<Values, VariableError> {
-        let Some(path) = &self.env_file else { return Ok(Values::new()) };
-        env_file::parse(&self.read_file(path)?.unwrap_or_default()).map_err(|line| VariableError::File {
+    fn read_env_file(&self, warnings: &mut Vec<String>) -> Result<Entries, VariableError> {
+        let Some(path) = &self.env_file else { return Ok(Entries::new()) };
+        let Some(text) = self.read_file(path)? else { return Ok(Entries::new()) };
+        if text.trim().is_empty() {
+            warnings.push(format!("{} is empty, so the module gets no value from it", path.display()));
+        }
+        env_file::parse(&text).map_err(|line| VariableError::File {
             path: path.clone(),
             reason: format!("line {line} is not NAME=VALUE, or lacks a closing quote"),
         })
@@ -192,9 +237,8 @@ impl Sources {
             if bytes.len() as u64 > MAX_FILE_BYTES {
                 return Err(io::Error::other("it is larger than 1 MiB"));
             }
-            let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
-            text.ok_or_else(|| {
-                io::Error::other("it is not UTF-8 text; encode a binary value, for example as base64")
+            text::decode(&bytes).ok_or_else(|| {
+                io::Error::other("it is not UTF-8 text, or UTF-16 with a byte order mark; encode a binary value, for example as base64")
             })
         };
         match read() {

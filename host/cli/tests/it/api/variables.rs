@@ -63,6 +63,23 @@ fn the_most_specific_source_wins() {
 }
 
 #[test]
+fn files_are_read_as_people_save_them() {
+    let site = Site::new();
+    site.write("numax.toml", module(&site, "shop", &["A", "B", "C", "D", "E"]));
+    for (file, value) in [("A", "\u{feff}marked\r\n"), ("B", "hunter2 \r\n"), ("C", "")] {
+        site.write(&format!("s/{file}"), value);
+    }
+    let text = "\u{feff}D=\"two\" # note\r\nE=hunter2 # note\r\n";
+    site.write("vars", Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes)));
+    let mut node = serve(&site, "--secrets-dir s --env-file vars", &[]);
+    report(&node, "shop", "running");
+    assert_eq!(environment(&node.listener("http"), "shop"), "A=marked B=hunter2  C= D=two E=hunter2 # note");
+    for warning in ["s/B ends with spaces", "s/C is empty", "vars: the value of E contains ` #`"] {
+        assert!(!node.process.line(warning).contains("hunter2"));
+    }
+}
+
+#[test]
 fn a_module_does_not_get_the_secrets_of_its_node() {
     let site = Site::new();
     let modules = [
