@@ -69,6 +69,7 @@ pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
         }
         if let Some(value) = root.get("tables") {
             policy.tables = crate::tables::read(&value, &policy);
+            policy.warnings.extend(policy.tables.iter().filter_map(crate::tables::Table::missing_star));
         }
         if let Some(value) = root.get("events") {
             crate::prerelease::read(&value, &mut policy);
@@ -154,7 +155,9 @@ fn capabilities(section: &Section<'_>, policy: &mut Policy) {
     policy.env = section.get("env").map(|v| patterns(&v)).unwrap_or_default();
     // It never granted anything. Read as `env`, it would show the module variables that were hidden from it.
     if section.get("config").is_some_and(|v| !patterns(&v).is_empty()) {
-        policy.warnings.push("the policy key `capabilities.config` has no effect; list settings under `env`");
+        policy
+            .warnings
+            .push("the policy key `capabilities.config` has no effect; list settings under `env`".into());
     }
     if let Some(list) = section.get("fs").map(|v| v.list_up_to(MAX_SHORT)) {
         policy.fs = list.iter().filter_map(folder).collect();

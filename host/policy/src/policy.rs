@@ -66,7 +66,7 @@ pub struct Policy {
     pub(crate) tables: Vec<Table>,
     pub(crate) timers: Vec<(String, Duration)>,
     pub(crate) watches: Vec<(Kind, KeyPattern)>,
-    pub(crate) warnings: Vec<&'static str>,
+    pub(crate) warnings: Vec<String>,
 }
 
 /// `[http]`: which requests reach the module, and how its instances are used.
@@ -330,9 +330,9 @@ impl Policy {
         &self.watches
     }
 
-    /// A message for each key that is accepted but has no effect.
+    /// A message for each key that is accepted, but has no effect or is probably a mistake.
     #[must_use]
-    pub fn warnings(&self) -> &[&'static str] {
+    pub fn warnings(&self) -> &[String] {
         &self.warnings
     }
 

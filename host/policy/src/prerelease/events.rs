@@ -28,12 +28,14 @@ pub(crate) fn read(value: &Value<'_>, policy: &mut Policy) {
     policy.watches = list("watch").iter().filter_map(|value| watches(value, policy)).flatten().collect();
     // The pre-release host parsed these but never implemented them.
     if !list("cron").is_empty() {
-        policy.warnings.push("the policy key `events.cron` has no effect; call `timers.cron` in `init`");
-    }
-    if !list("subscribe").is_empty() {
         policy
             .warnings
-            .push("the policy key `events.subscribe` has no effect; call `messaging.subscribe` in `init`");
+            .push("the policy key `events.cron` has no effect; call `timers.cron` in `init`".into());
+    }
+    if !list("subscribe").is_empty() {
+        policy.warnings.push(
+            "the policy key `events.subscribe` has no effect; call `messaging.subscribe` in `init`".into(),
+        );
     }
 }
 

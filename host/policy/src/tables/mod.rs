@@ -140,6 +140,18 @@ pub struct Table {
 }
 
 impl Table {
+    /// The warning for a pattern such as `article:`, which names one key although it looks like a prefix.
+    pub(crate) fn missing_star(&self) -> Option<String> {
+        let key = self.keys.start();
+        (!self.keys.is_prefix() && key.ends_with([':', '/', '.', '-', '_', '|', '#'])).then(|| {
+            let (one, all) = (quote(key), quote(&format!("{key}*")));
+            format!(
+                "`tables.{}` covers only the key {one}; write {all} for all keys with that prefix",
+                self.name
+            )
+        })
+    }
+
     /// The value of the column `id` for a key of the source's family, or `None` if the table does not cover the key. Reserved
     /// keys are in no table. If the pattern has no `*`, the id is empty.
     #[must_use]

@@ -116,3 +116,12 @@ fn the_example_table_of_init_is_valid() {
     let uncommented = format!("{grants}[tables{}", example.replace("# ", ""));
     assert_eq!(Policy::parse(&uncommented, "").unwrap().tables()[0].name, "items");
 }
+
+#[test]
+fn a_pattern_that_ends_in_a_separator_gets_a_warning() {
+    let warnings = |keys: &str| read(&format!("[tables.notes]\nmaps = '{keys}'")).warnings().to_vec();
+    let expected =
+        r#"`tables.notes` covers only the key "note:"; write "note:*" for all keys with that prefix"#;
+    assert_eq!(warnings("note:"), [expected]);
+    assert_eq!([warnings("note/"), warnings("note:*"), warnings("notes")].map(|it| it.len()), [1, 0, 0]);
+}
