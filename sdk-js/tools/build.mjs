@@ -126,6 +126,8 @@ async function bundle({ entry, sdk }, exports) {
   const unicode = await unicodeScript(code, ownFiles);
   // Without an argument, `format` reads the clock.
   if (/\bDateTimeFormat\b/.test(code)) names.add('Date');
+  // Code can also reach the clock in ways that the bundler does not see.
+  if (config.time) names.add('Date');
   const all = EVERYTHING.some((name) => names.has(name));
   const features = Object.keys(FEATURES).filter((feature) => all || FEATURES[feature].some((name) => names.has(name)));
 

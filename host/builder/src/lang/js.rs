@@ -60,6 +60,7 @@ impl Toolchain for JavaScript {
         }
         let installed = project.dir.ancestors().find_map(|dir| fs::read_to_string(dir.join(INSTALLED)).ok());
         inputs.fact("installed", installed.unwrap_or_default());
+        inputs.fact("time", grants_time(project).to_string());
         Ok(inputs)
     }
 
@@ -91,6 +92,7 @@ impl Toolchain for JavaScript {
         });
         let config = json!({
             "entry": entry, "sdk": package.join("src"), "engine": engine, "wit": world, "work": work,
+            "time": grants_time(project),
         });
         driver::build(project, &tools, &config, engine.exists().then_some(super::TOP_LEVEL), ctx)?;
         let report = read_report(&work.join("report.json"))?;
@@ -125,4 +127,11 @@ fn keep_imported(work: &Path, sdk: &Path, sources: &[PathBuf]) -> Result<(), Bui
         .map(|p| format!("{}\n", p.display()))
         .collect();
     write_changed(&work.join(IMPORTED), &lines)
+}
+
+/// Whether the project's policy grants `time`. Such a module gets the clock even if the bundler sees no use of it, because code
+/// can reach `Date` through `eval` or `Function`. An invalid policy is reported after the build.
+fn grants_time(project: &Project) -> bool {
+    let file = numax_policy::in_project(&project.dir, &project.name).into_iter().find(|file| file.is_file());
+    file.and_then(|file| numax_policy::Policy::load(&file).ok()).is_some_and(|policy| policy.time())
 }

@@ -74,6 +74,18 @@ fn following_values_and_using_claims_imports_no_other_data_interface() {
 }
 
 #[test]
+fn a_module_with_the_grant_time_gets_the_clock_however_it_reaches_it() {
+    if !node() {
+        return;
+    }
+    let main = "export const run = () => console.log(Function('return Date.now()')());\n";
+    let dir = project("js-clock", &[("main.js", main), ("policy.toml", "capabilities.time = true\n")]);
+    let wasm = dir.join("dist/clock.wasm");
+    build(&dir, BuildOptions { out: Some(wasm.clone()), quiet: true, ..BuildOptions::default() }).unwrap();
+    assert!(surface(&wasm).imports.iter().any(|name| name.starts_with("wasi:clocks/wall-clock")));
+}
+
+#[test]
 fn a_module_without_handlers_says_what_to_export() {
     if node() {
         let text =
