@@ -1645,6 +1645,11 @@ components:
         state:
           type: string
           description: '`alive`, `suspect`, `dead` or `left`.'
+        storage_trouble:
+          type:
+          - string
+          - 'null'
+          description: Why the node cannot store the writes of its peers, if it reports that.
         transport:
           type:
           - string
@@ -2091,6 +2096,23 @@ components:
           items:
             type: string
           description: 'With `at`: warnings about gaps, clocks and time zones.'
+    KnownMember:
+      type: object
+      description: A current or former member. A deployment counts it unless it is revoked.
+      required:
+      - id
+      - name
+      - revoked
+      properties:
+        id:
+          type: string
+          description: The node id.
+        name:
+          type: string
+          description: The node name, or the start of its id.
+        revoked:
+          type: boolean
+          description: Whether it is revoked or retired.
     KnownNode:
       type: object
       description: This node, a member of its cluster, or a former member.
@@ -2437,13 +2459,20 @@ components:
           description: The file that `numax policy sign` wrote.
     ModuleReleases:
       type: object
-      description: The verified releases of one module.
+      description: The releases of one module.
       required:
       - module
       - next_number
       - supersedes
       - releases
       properties:
+        ignored:
+          type: array
+          items:
+            $ref: '#/components/schemas/ReleaseFacts'
+          description: |-
+            The latest releases that the node ignores because of their key or their cluster id, with the highest first.
+            Any member can write such a record.
         module:
           type: string
           description: The module name.
@@ -2461,7 +2490,12 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/ReleaseFacts'
-          description: The releases, with the current one first.
+          description: The verified releases, with the current one first.
+        running:
+          oneOf:
+          - $ref: '#/components/schemas/ReleaseRef'
+            description: The release of the node's active version, which may be an ignored one.
+          - type: 'null'
         supersedes:
           type: array
           items:
@@ -2922,7 +2956,7 @@ components:
           minimum: 0
     ReleaseFacts:
       type: object
-      description: One verified release.
+      description: One release.
       required:
       - number
       - id
@@ -3012,11 +3046,16 @@ components:
           items:
             type: string
           description: Why each stored record that is not verified has no effect.
+        members:
+          type: array
+          items:
+            $ref: '#/components/schemas/KnownMember'
+          description: The current and former members that the node has recorded. Empty on a node without a cluster.
         modules:
           type: array
           items:
             $ref: '#/components/schemas/ModuleReleases'
-          description: The modules that have a verified release, ordered by name.
+          description: The modules that have a verified or an ignored release, ordered by name.
         trusted_keys:
           type: array
           items:

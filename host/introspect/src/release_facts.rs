@@ -4,6 +4,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::views::KnownMember;
+
 /// The releases that a node knows, and what a client needs to sign the next one.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct ReleaseList {
@@ -11,13 +13,16 @@ pub struct ReleaseList {
     pub cluster: String,
     /// The ids of the keys whose releases the node follows.
     pub trusted_keys: Vec<String>,
-    /// The modules that have a verified release, ordered by name.
+    /// The modules that have a verified or an ignored release, ordered by name.
     pub modules: Vec<ModuleReleases>,
     /// Why each stored record that is not verified has no effect.
     pub ignored: Vec<String>,
+    /// The current and former members that the node has recorded. Empty on a node without a cluster.
+    #[serde(default)]
+    pub members: Vec<KnownMember>,
 }
 
-/// The verified releases of one module.
+/// The releases of one module.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct ModuleReleases {
     /// The module name.
@@ -26,13 +31,20 @@ pub struct ModuleReleases {
     pub next_number: u64,
     /// The ids that the next release names as `supersedes`.
     pub supersedes: Vec<String>,
-    /// The releases, with the current one first.
+    /// The verified releases, with the current one first.
     pub releases: Vec<ReleaseFacts>,
+    /// The latest releases that the node ignores because of their key or their cluster id, with the highest first.
+    /// Any member can write such a record.
+    #[serde(default)]
+    pub ignored: Vec<ReleaseFacts>,
+    /// The release of the node's active version, which may be an ignored one.
+    #[serde(default)]
+    pub running: Option<ReleaseRef>,
     /// How far this node has followed them. Null until it has looked at them.
     pub progress: Option<ReleaseProgress>,
 }
 
-/// One verified release.
+/// One release.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct ReleaseFacts {
     /// Its number. Concurrent releases can have the same number.

@@ -6,12 +6,16 @@ use numax_replica::{DraftError, Replica};
 
 use crate::files::blocking;
 use crate::store::Entry;
-use crate::{Content, Files, Hash, MAX_RECORD, Ranking, Record, Refusal, Release, Trust};
+use crate::{
+    Content, Files, Hash, Ignored, MAX_RECORD, MAX_UNVERIFIED_NUMBER, Ranking, Record, Refusal, Release,
+    Trust,
+};
 
 /// What an entry of the index leads to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Listed {
     Verified(Release),
+    Ignored(Ignored),
     /// The files are those that the record names, if it can be parsed.
     Refused {
         refusal: Refusal,
@@ -32,8 +36,9 @@ impl Listed {
                 false => Err(Refusal::Malformed("it is for another module".to_owned())),
             });
         let files = record.as_ref().ok().and_then(Record::content).map(Content::hashes).unwrap_or_default();
-        match record.and_then(|record| trust.verify(record)) {
-            Ok(release) => Self::Verified(release),
+        match record.and_then(|record| trust.judge(record)) {
+            Ok(Ok(release)) => Self::Verified(release),
+            Ok(Err(ignored)) => Self::Ignored(ignored),
             Err(refusal) => Self::Refused { refusal, files },
         }
     }
@@ -45,10 +50,18 @@ impl Listed {
         }
     }
 
+    fn ignored_release(&self) -> Option<&Ignored> {
+        match self {
+            Self::Ignored(ignored) if ignored.statement().number <= MAX_UNVERIFIED_NUMBER => Some(ignored),
+            _ => None,
+        }
+    }
+
     /// The files that the record needs. `None` if only a later version of numax can tell.
     pub(crate) fn files(&self) -> Option<BTreeSet<Hash>> {
         match self {
             Self::Verified(release) => Some(release.content().map(Content::hashes).unwrap_or_default()),
+            Self::Ignored(ignored) => Some(ignored.content().map(Content::hashes).unwrap_or_default()),
             Self::Refused { refusal: Refusal::LaterFormat(_), .. } => None,
             Self::Refused { files, .. } => Some(files.clone()),
             Self::Unreadable => Some(BTreeSet::new()),
@@ -107,11 +120,24 @@ impl Catalog {
         ranking
     }
 
-    /// For each record that has no effect, the module that it is listed under and a message. Any member may have written that name.
+    /// The modules that have an [ignored release](Self::ignored_releases). Any member may have written these names.
+    #[must_use]
+    pub fn modules_with_ignored_releases(&self) -> BTreeSet<&str> {
+        let ignored = self.entries.iter().filter(|(_, listed)| listed.ignored_release().is_some());
+        ignored.map(|(entry, _)| entry.module.as_str()).collect()
+    }
+
+    /// The records of a module that fail only because of their key or their cluster id, up to [`MAX_UNVERIFIED_NUMBER`].
+    pub fn ignored_releases(&self, module: &str) -> impl Iterator<Item = &Ignored> {
+        self.entries_of(module).filter_map(|(_, listed)| listed.ignored_release())
+    }
+
+    /// For each record that is not verified, the module that it is listed under and a message. Any member may have written that name.
     pub fn ignored(&self) -> impl Iterator<Item = (&str, String)> {
         self.entries.iter().filter_map(|(Entry { module, file }, listed)| {
             let why = match listed {
                 Listed::Verified(_) => return None,
+                Listed::Ignored(ignored) => ignored.refusal().to_string(),
                 Listed::Refused { refusal, .. } => refusal.to_string(),
                 Listed::Unreadable => "it is missing or altered".to_owned(),
             };

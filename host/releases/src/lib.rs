@@ -22,4 +22,4 @@ pub use hash::{Hash, NotAHash};
 pub use record::{MAX_RECORD, Record, Refusal};
 pub use statement::{Action, Content, Statement};
 pub use store::{INDEX, prune, publish};
-pub use trust::{Release, Trust};
+pub use trust::{Ignored, MAX_UNVERIFIED_NUMBER, Release, Trust};

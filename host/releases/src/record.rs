@@ -48,7 +48,7 @@ pub enum Refusal {
     )]
     Untrusted(NodeId),
     /// It was signed for another cluster.
-    #[error("it was signed for the cluster {0:.8}, which is not this one; deploy it again")]
+    #[error("it was signed for the cluster {0:.8}, which is not this one")]
     OtherCluster(Hash),
 }
 

@@ -1,4 +1,4 @@
-//! The program on a restricted machine: a memory limit, a `noexec` cache, and a working folder that it cannot enter.
+//! The program on a restricted machine: a memory limit, a `noexec` cache, a full disk, and a working folder that it cannot enter.
 
 use super::program::{Ended, Running};
 use std::fs;
@@ -39,6 +39,30 @@ fn with_own_mounts(folder: &Path, text: &str) -> Option<Ended> {
         return None;
     }
     Some(run(text).unwrap().into())
+}
+
+#[test]
+fn a_deployment_names_the_full_disk_of_a_peer() {
+    use super::api::support::{EMPTY, Site};
+    let site = Site::new();
+    site.write_app(EMPTY, "1");
+    let text = r#"
+        await() { for _ in $(seq 1500); do "$@" >/dev/null 2>&1 && return; sleep .2; done; exit 9; }
+        says() { word=$1; shift; "$0" "$@" | grep -q "$word"; }
+        mkdir b && mount -t tmpfs -o size=64m,mode=700 tmpfs b
+        flags="--listen 127.0.0.1:0 --http 127.0.0.1:0 --trusted-keys $("$0" policy keygen)"
+        "$0" serve --data a --node-name a $flags >a.log 2>&1 & nodes=$!
+        trap 'kill -9 $nodes' EXIT
+        await says 'is ready' status --data a
+        "$0" serve --data b --node-name b $flags --peer "$("$0" status --data a | sed -n 's/^cluster  *//p')" >b.log 2>&1 &
+        nodes="$nodes $!"
+        await says 'is ready' status --data b
+        await says '^b ' peers --data a
+        head -c 64M /dev/zero >b/junk
+        await says 'disk is nearly full' status --data b
+        "$0" deploy app.wasm --cluster --key release.key --data a"#;
+    let Some(ended) = with_own_mounts(site.path(), text) else { return };
+    ended.expect(1, &["b: it cannot store the release, because its disk is nearly full"]);
 }
 
 #[test]

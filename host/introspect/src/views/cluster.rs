@@ -55,6 +55,19 @@ pub struct ClusterNode {
     pub modules: Option<BTreeMap<String, String>>,
     /// The version and state of each module by module name, if reported.
     pub versions: Option<BTreeMap<String, ModuleVersion>>,
+    /// Why the node cannot store the writes of its peers, if it reports that.
+    pub storage_trouble: Option<String>,
+}
+
+/// A current or former member. A deployment counts it unless it is revoked.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct KnownMember {
+    /// The node id.
+    pub id: String,
+    /// The node name, or the start of its id.
+    pub name: String,
+    /// Whether it is revoked or retired.
+    pub revoked: bool,
 }
 
 /// A connection between two nodes.

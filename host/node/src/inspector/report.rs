@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use numax_introspect::format::now_ms;
 use numax_introspect::views::{Finding, ModuleVersion};
-use numax_replica::Replica;
+use numax_replica::{Health, Replica, Trouble};
 use serde::{Deserialize, Serialize};
 
 use crate::history::History;
@@ -24,6 +24,8 @@ pub(crate) struct Report {
     /// The lag in milliseconds and in batches, by peer.
     pub lags: BTreeMap<String, (u64, u64)>,
     pub findings: Vec<Finding>,
+    /// Why the node cannot store batches. Older versions do not send it.
+    pub storage_trouble: Option<String>,
     /// The node's wall clock when it made the report, in Unix milliseconds. Older versions do not send it.
     pub clock_ms: Option<i64>,
     /// The SHA-256 of each running module's component, by module name. Older versions do not send it.
@@ -53,6 +55,7 @@ impl Report {
             vector: vector.into_iter().map(|(node, batches)| (node.to_string(), batches)).collect(),
             clock_ms: i64::try_from(now_ms()).ok(),
             clock_offset_ms: Some(0),
+            storage_trouble: replica.and_then(storage_trouble),
             ..Self::default()
         }
     }
@@ -68,6 +71,15 @@ impl Report {
     pub(super) fn measure_clock(&mut self, now_ms: u64, round_trip: Duration) {
         let own_ms = now_ms.saturating_sub(round_trip.as_millis() as u64 / 2);
         self.clock_offset_ms = self.clock_ms.map(|theirs| theirs.saturating_sub_unsigned(own_ms));
+    }
+}
+
+fn storage_trouble(replica: &Replica) -> Option<String> {
+    match (replica.health(), replica.trouble()) {
+        (Health::ReadOnly(reason), _) => Some(format!("its log has failed: {reason}")),
+        (_, Some(Trouble::DiskFull)) => Some("its disk is nearly full".to_owned()),
+        (_, Some(Trouble::EngineBlocksWrites)) => Some("its storage engine is failing".to_owned()),
+        _ => None,
     }
 }
 

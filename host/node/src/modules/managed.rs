@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::{MutexGuard, PoisonError};
 
 use numax_introspect::ReleaseProgress;
+use numax_releases::Ignored;
 use numax_runtime::Module;
 use tokio::sync::{OwnedRwLockReadGuard, oneshot};
 
@@ -20,6 +21,8 @@ pub(super) struct Managed {
     startup: Option<OwnedRwLockReadGuard<()>>,
     /// How far the node has followed the releases of each module.
     releases: BTreeMap<String, ReleaseProgress>,
+    /// The newest release of each module, where the node ignores that release.
+    ignored_releases: BTreeMap<String, Ignored>,
     /// True until the node has looked for releases in up-to-date data.
     are_releases_unread: bool,
 }
@@ -92,6 +95,14 @@ impl Modules {
         if let Some(progress) = update(releases.remove(name)) {
             releases.insert(name.to_owned(), progress);
         }
+    }
+
+    pub(crate) fn ignored_releases(&self) -> BTreeMap<String, Ignored> {
+        self.managed().ignored_releases.clone()
+    }
+
+    pub(crate) fn set_ignored_releases(&self, ignored: BTreeMap<String, Ignored>) {
+        self.managed().ignored_releases = ignored;
     }
 
     pub(crate) fn are_releases_unread(&self) -> bool {

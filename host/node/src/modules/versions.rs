@@ -39,10 +39,12 @@ impl Modules {
             };
             versions.insert(name, version);
         }
-        for (name, pending) in lock(&self.0.pending_releases).iter() {
+        let mut all_pending = lock(&self.0.pending_releases).clone();
+        all_pending.extend(self.pending_ignored_releases());
+        for (name, pending) in all_pending {
             let absent = || ModuleVersion { state: "absent".to_owned(), ..ModuleVersion::default() };
-            versions.entry(name.clone()).or_insert_with(absent).pending =
-                Some(PendingRelease { trouble: pending.trouble.as_ref().map(shorten), ..pending.clone() });
+            versions.entry(name).or_insert_with(absent).pending =
+                Some(PendingRelease { trouble: pending.trouble.as_ref().map(shorten), ..pending });
         }
         versions
     }

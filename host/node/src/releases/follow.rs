@@ -110,7 +110,7 @@ impl Fingerprint {
 async fn step(modules: &Modules, name: &str, catalog: &Catalog) -> Result<(), Failure> {
     let known = Known::read(modules, catalog, name).await.inspect_err(|problem| {
         // Without the accepted release, only the stored ones can be reported.
-        let stored = Known { ranking: catalog.ranking(name), accepted: None };
+        let stored = Known::stored(catalog, name);
         modules.report_release(name, &stored);
         if let Some(release) = stored.ranking.current() {
             modules.report_release_failure(release, problem);

@@ -1,19 +1,30 @@
 //! What a node knows about one module's releases: the stored ones, and the highest that it has accepted.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::io;
+use std::path::Path;
 
+use numax_crdt::NodeId;
 use numax_introspect::{Problem, ReleaseRef};
-use numax_releases::{Catalog, Hash, Ranking, Record, Release, Trust};
+use numax_releases::{Catalog, Hash, Ignored, Ranking, Record, Release, Trust};
 use numax_replica::Replica;
 
 use super::accepted::Accepted;
+use crate::config::NodeConfig;
 use crate::modules::Modules;
 use crate::problems::{blocking, unavailable};
 use crate::uploads::is_module_name;
 
+/// The limit for each list of ignored records, and for the modules that have only such records. Any member can write any number.
+pub(super) const MAX_IGNORED: usize = 100;
+
 pub(super) struct Known {
-    /// It includes the accepted release, if its key is still trusted.
+    /// It includes the accepted release, if that still passes verification.
     pub ranking: Ranking,
+    /// The releases of an untrusted key or another cluster id, with the highest first. The accepted release may be among them.
+    pub ignored: Vec<Ignored>,
+    /// `None` also if it was signed for another cluster id.
     pub accepted: Option<Accepted>,
 }
 
@@ -21,27 +32,79 @@ pub(super) fn reference(record: &Record) -> ReleaseRef {
     ReleaseRef { number: record.statement().number, id: record.id().to_string() }
 }
 
+/// The id that releases are signed for, on a node that has no running network. A node without a certificate uses its own id. Blocks.
+pub(super) fn cluster_id(config: &NodeConfig, own: NodeId) -> Hash {
+    crate::cluster_of(config).and_then(|id| id.parse().ok()).unwrap_or(Hash(own.0))
+}
+
+/// The modules that have a verified, an accepted or an ignored release. Blocks.
+pub(super) fn known_modules(catalog: &Catalog, datastore: &Path) -> BTreeSet<String> {
+    let ignored = catalog.modules_with_ignored_releases().into_iter().take(MAX_IGNORED);
+    let stored = catalog.modules().into_iter().chain(ignored).map(str::to_owned);
+    stored.chain(Accepted::modules(datastore)).filter(|name| is_module_name(name)).collect()
+}
+
 impl Known {
+    /// What the rows say about a module.
+    pub(super) fn stored(catalog: &Catalog, name: &str) -> Self {
+        let mut ignored = Vec::from_iter(catalog.ignored_releases(name).cloned());
+        ignored.sort_by_key(|it| Reverse(it.rank()));
+        ignored.truncate(MAX_IGNORED);
+        Self { ranking: catalog.ranking(name), ignored, accepted: None }
+    }
+
+    /// Adds the accepted release. The module name must have been validated. Blocks.
+    pub(super) fn with_accepted(mut self, trust: &Trust, datastore: &Path, name: &str) -> io::Result<Self> {
+        let Some(accepted) = Accepted::read(datastore, name)? else { return Ok(self) };
+        match trust.judge(accepted.record.clone()) {
+            Ok(Ok(release)) => self.ranking.insert(release),
+            Ok(Err(ignored)) => {
+                if let Err(at) =
+                    self.ignored.binary_search_by_key(&Reverse(ignored.rank()), |it| Reverse(it.rank()))
+                {
+                    self.ignored.insert(at, ignored);
+                }
+            }
+            Err(_) => {}
+        }
+        // A datastore that has joined another cluster must follow that cluster's releases, whatever their numbers.
+        self.accepted = Some(accepted).filter(|it| it.record.statement().cluster == trust.cluster);
+        Ok(self)
+    }
+
     /// The module name must have been validated.
     pub(super) async fn read(modules: &Modules, catalog: &Catalog, name: &str) -> Result<Self, Problem> {
         let (datastore, module) = (modules.node().datastore().to_owned(), name.to_owned());
-        let (mut ranking, trust) = (catalog.ranking(name), catalog.trust().clone());
-        blocking(move || {
-            // A datastore that has moved to another cluster starts again at number 1.
-            let accepted = Accepted::read(&datastore, &module)?;
-            let accepted = accepted.filter(|it| it.record.statement().cluster == trust.cluster);
-            if let Some(release) = accepted.as_ref().and_then(|it| trust.verify(it.record.clone()).ok()) {
-                ranking.insert(release);
-            }
-            Ok::<_, std::io::Error>(Self { ranking, accepted })
-        })
-        .await
+        let (stored, trust) = (Self::stored(catalog, name), catalog.trust().clone());
+        blocking(move || stored.with_accepted(&trust, &datastore, &module)).await
     }
 
+    /// Ignored releases count, because other nodes may have accepted them, and those nodes refuse a lower number.
     pub(super) fn next_number(&self) -> u64 {
         let current = self.ranking.current().map(|release| release.statement().number);
+        let ignored = self.ignored.first().map(|ignored| ignored.statement().number);
         let accepted = self.accepted.as_ref().map(|it| it.record.statement().number);
-        current.max(accepted).unwrap_or(0) + 1
+        current.max(ignored).max(accepted).unwrap_or(0) + 1
+    }
+
+    /// The newest release of the module, if the node ignores it.
+    pub(super) fn newest_ignored(&self) -> Option<&Ignored> {
+        let Some(current) = self.ranking.current() else { return self.ignored.first() };
+        // Numbers under different cluster ids may be unrelated, so the time of signing must agree.
+        let is_later = |it: &Ignored| it.statement().created_ms > current.statement().created_ms;
+        self.ignored.iter().find(|it| it.rank() > current.rank() && (it.is_for_this_cluster || is_later(it)))
+    }
+
+    /// Whether a verified or an ignored release was signed with knowledge of this one.
+    pub(super) fn is_superseded(&self, record: &Record) -> bool {
+        let verified = self.ranking.all().iter().map(|it| it.statement());
+        let mut all = verified.chain(self.ignored.iter().map(|it| it.statement()));
+        all.any(|it| it.supersedes.contains(&record.id()))
+    }
+
+    /// The verified releases that lost against a concurrent one.
+    pub(super) fn lost(&self) -> impl Iterator<Item = &Release> {
+        self.ranking.lost().filter(|release| !self.is_superseded(release))
     }
 
     pub(super) fn has_accepted(&self, release: &Release) -> bool {
@@ -53,7 +116,7 @@ impl Known {
         match &self.accepted {
             Some(Accepted { record, .. }) if record.rank() > release.rank() => {
                 Err(Problem::conflict(format!(
-                    "it is older than release {}, whose key is no longer trusted; deploy a new release through this node",
+                    "it is older than release {}, whose key is no longer trusted; deploy a new release",
                     reference(record)
                 )))
             }
@@ -68,19 +131,16 @@ impl Modules {
     }
 
     /// The node's own key is not among the trusted keys. Otherwise a member could run code on itself by writing a row.
-    pub(super) fn trusted_keys(&self) -> Vec<numax_crdt::NodeId> {
+    pub(super) fn trusted_keys(&self) -> Vec<NodeId> {
         self.node().settings().borrow().trusted_keys.value.clone()
     }
 
-    /// A node that has neither a cluster nor a certificate uses its own id.
     async fn cluster_id(&self) -> Result<Hash, Problem> {
         if let Some(net) = self.node().net() {
             return Ok(Hash(net.cluster_id()));
         }
         let (config, own) = (self.config().clone(), self.release_replica().await?.node());
-        let id =
-            numax_tasks::spawn_blocking(move || crate::cluster_of(&config)).await.map_err(unavailable)?;
-        Ok(id.and_then(|id| id.parse().ok()).unwrap_or(Hash(own.0)))
+        numax_tasks::spawn_blocking(move || cluster_id(&config, own)).await.map_err(unavailable)
     }
 
     /// Reads the stored records. An earlier catalog saves verifying them again.
@@ -93,12 +153,10 @@ impl Modules {
         Catalog::read(&self.release_replica().await?, trust, earlier).await.map_err(unavailable)
     }
 
-    /// The modules that have a verified or an accepted release.
-    pub(super) async fn released_modules(&self, catalog: &Catalog) -> BTreeSet<String> {
-        let datastore = self.node().datastore().to_owned();
-        let accepted = numax_tasks::spawn_blocking(move || Accepted::modules(&datastore)).await;
-        let names = catalog.modules().into_iter().map(str::to_owned).chain(accepted.unwrap_or_default());
-        names.filter(|name| is_module_name(name)).collect()
+    /// See [`known_modules`].
+    pub(super) async fn known_modules(&self, catalog: &Catalog) -> Result<BTreeSet<String>, Problem> {
+        let (catalog, datastore) = (catalog.clone(), self.node().datastore().to_owned());
+        numax_tasks::spawn_blocking(move || known_modules(&catalog, &datastore)).await.map_err(unavailable)
     }
 
     /// Records a release as the highest one. The caller holds the module's change.

@@ -2,16 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use numax_crdt::NodeId;
+use numax_introspect::views::KnownMember;
 use numax_introspect::{ModuleReleases, Problem, ReleaseFacts, ReleaseList};
-use numax_releases::{Action, Files, Hash, Release};
+use numax_releases::{Action, Files, Hash, Ignored, KEPT, Record, Release};
 
-use super::known::Known;
+use super::known::{Known, MAX_IGNORED};
 use crate::modules::Modules;
 use crate::problems::unavailable;
 use crate::uploads::module_name;
-
-/// Ignored records in a list. Any member can write any number of them.
-const MAX_IGNORED: usize = 100;
 
 impl Modules {
     /// The releases of one module, or of all.
@@ -21,16 +20,8 @@ impl Modules {
     pub async fn list_releases(&self, module: Option<String>) -> Result<ReleaseList, Problem> {
         let is_asked = |name: &str| module.as_deref().is_none_or(|asked| asked == name);
         let (catalog, mut modules) = (self.read_catalog(None).await?, Vec::new());
-        for name in self.released_modules(&catalog).await.into_iter().filter(|name| is_asked(name)) {
-            let known = Known::read(self, &catalog, &name).await?;
-            let lost = BTreeSet::from_iter(known.ranking.lost().map(|release| release.id()));
-            modules.push(ModuleReleases {
-                next_number: known.next_number(),
-                supersedes: known.ranking.heads().map(|release| release.id().to_string()).collect(),
-                releases: known.ranking.all().iter().map(|it| facts(it, lost.contains(&it.id()))).collect(),
-                progress: self.release_progress().remove(&name),
-                module: name,
-            });
+        for name in self.known_modules(&catalog).await?.into_iter().filter(|name| is_asked(name)) {
+            modules.push(self.module_releases(&Known::read(self, &catalog, &name).await?, name));
         }
         let ignored = catalog.ignored().filter(|(name, _)| is_asked(name)).map(|(_, why)| why);
         Ok(ReleaseList {
@@ -38,7 +29,40 @@ impl Modules {
             trusted_keys: catalog.trust().keys.iter().map(ToString::to_string).collect(),
             modules,
             ignored: ignored.take(MAX_IGNORED).collect(),
+            members: self.release_members(),
         })
+    }
+
+    fn module_releases(&self, known: &Known, module: String) -> ModuleReleases {
+        let lost = BTreeSet::from_iter(known.lost().map(|release| release.id()));
+        // Other nodes may follow an ignored release. They would report it as lost if the next release did not name it.
+        let ignored_heads = known.ignored.iter().filter(|it| !known.is_superseded(it)).map(|it| it.id());
+        let heads = known.ranking.heads().map(|release| release.id()).chain(ignored_heads);
+        let verified = |it: &Release| facts(it, it.key(), lost.contains(&it.id()));
+        let ignored =
+            |it: &Ignored| facts(it, it.key, known.newest_ignored() != Some(it) && !known.is_superseded(it));
+        ModuleReleases {
+            next_number: known.next_number(),
+            supersedes: heads.map(|id| id.to_string()).collect(),
+            releases: known.ranking.all().iter().map(verified).collect(),
+            ignored: known.ignored.iter().take(KEPT).map(ignored).collect(),
+            running: self.running_release(&module),
+            progress: self.release_progress().remove(&module),
+            module,
+        }
+    }
+
+    /// The member list lacks the nodes that have been down since this node started, or for a day.
+    fn release_members(&self) -> Vec<KnownMember> {
+        let (Some(net), Some(known)) = (self.node().net(), self.node().known_nodes()) else {
+            return Vec::new();
+        };
+        let member = |id: NodeId, name: String| KnownMember {
+            id: id.to_string(),
+            name: if name.is_empty() { id.short() } else { name },
+            revoked: net.is_revoked(id) || net.is_retired(id),
+        };
+        known.all().into_iter().map(|(id, entry)| member(id, entry.name)).collect()
     }
 
     /// Those of the hashes whose file this node does not have intact for the module.
@@ -58,7 +82,7 @@ impl Modules {
     }
 }
 
-fn facts(release: &Release, lost: bool) -> ReleaseFacts {
+fn facts(release: &Record, signer: NodeId, lost: bool) -> ReleaseFacts {
     let (statement, content) = (release.statement(), release.content());
     ReleaseFacts {
         number: statement.number,
@@ -69,7 +93,7 @@ fn facts(release: &Release, lost: bool) -> ReleaseFacts {
             _ => None,
         },
         created_ms: statement.created_ms,
-        signer: release.key().to_string(),
+        signer: signer.to_string(),
         sha256: content.map(|content| content.component.to_string()),
         variables: content.iter().flat_map(|content| content.variables.iter().cloned()).collect(),
         lost,

@@ -5,10 +5,12 @@
 
 mod accepted;
 mod follow;
+mod ignored;
 mod known;
 mod list;
 mod publish;
 mod repair;
+mod restored;
 mod scan;
 mod status;
 mod version;

@@ -2,7 +2,7 @@
 //!
 //! The task polls. Change notices would wake it for every batch, and they do not list the changes of a state transfer.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ const INTERVAL: Duration = Duration::from_millis(200);
 /// The pause while the node's readiness waits for the first look.
 const FIRST_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The pause on a node without trusted keys, which only logs the records that it ignores.
+/// The pause on a node without trusted keys, which only reports the records that it ignores.
 const IDLE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Ignored records that one look logs. Any member can write any number of them.
@@ -33,14 +33,19 @@ struct Scanner {
     /// The state of the datastore before the last look.
     moment: Option<Moment>,
     followed: BTreeSet<String>,
+    last_error: Option<Problem>,
 }
 
 impl Modules {
     /// Follows the releases of the cluster until the modules are shut down.
-    pub(crate) fn follow_releases(&self) {
-        self.set_releases_unread(!self.trusted_keys().is_empty());
-        let scanner =
-            Scanner { modules: self.clone(), catalog: None, moment: None, followed: BTreeSet::new() };
+    pub(crate) async fn follow_releases(&self) {
+        self.set_releases_unread(true);
+        let (modules, followed) = (self.clone(), BTreeSet::new());
+        let mut scanner = Scanner { modules, catalog: None, moment: None, followed, last_error: None };
+        // A node that does not use releases is then ready as soon as its start-up ends.
+        if self.trusted_keys().is_empty() {
+            scanner.step().await;
+        }
         numax_tasks::spawn(scanner.run());
     }
 
@@ -52,26 +57,29 @@ impl Modules {
 
 impl Scanner {
     async fn run(mut self) {
-        let mut last_error = None;
         while !self.modules.is_stopping() {
-            let is_current = self.modules.has_current_data();
-            // An empty node would otherwise run each release of the history in turn.
-            if self.modules.node().is_caught_up() {
-                let error = self.look().await.err();
-                if let Some(error) = error.as_ref().filter(|_| error != last_error) {
-                    tracing::warn!(%error, "cannot read the releases; the node keeps trying");
-                }
-                last_error = error;
-            }
-            if is_current {
-                self.modules.set_releases_unread(false);
-            }
+            self.step().await;
             let pause = match self.modules.trusted_keys().is_empty() {
+                _ if self.modules.are_releases_unread() => FIRST_INTERVAL,
                 true => IDLE_INTERVAL,
-                false if self.modules.are_releases_unread() => FIRST_INTERVAL,
                 false => INTERVAL,
             };
             tokio::time::sleep(pause).await;
+        }
+    }
+
+    async fn step(&mut self) {
+        let is_current = self.modules.has_current_data();
+        // An empty node would otherwise run each release of the history in turn.
+        if self.modules.node().is_caught_up() {
+            let error = self.look().await.err();
+            if let Some(error) = error.as_ref().filter(|_| error != self.last_error) {
+                tracing::warn!(%error, "cannot read the releases; the node keeps trying");
+            }
+            self.last_error = error;
+        }
+        if is_current {
+            self.modules.set_releases_unread(false);
         }
     }
 
@@ -90,15 +98,20 @@ impl Scanner {
         log_ignored(&catalog, earlier.as_deref());
         let sender = self.catalog.get_or_insert_with(|| watch::Sender::new(catalog.clone()));
         sender.send_replace(catalog.clone());
-        for name in self.modules.released_modules(&catalog).await {
+        let mut ignored = BTreeMap::new();
+        for name in self.modules.known_modules(&catalog).await? {
             // The follower may be busy with an earlier release, and readiness must not wait for it. It reports errors.
-            if let Ok(known) = Known::read(&self.modules, &catalog, &name).await {
-                self.modules.report_release(&name, &known);
+            let known = Known::read(&self.modules, &catalog, &name).await.ok();
+            if let Some(known) = &known {
+                self.modules.report_release(&name, known);
+                ignored.extend(known.newest_ignored().map(|newest| (name.clone(), newest.clone())));
             }
-            if self.followed.insert(name.clone()) {
+            let needs_follower = known.is_none_or(|known| known.ranking.current().is_some());
+            if needs_follower && self.followed.insert(name.clone()) {
                 numax_tasks::spawn(follow(self.modules.clone(), name, sender.subscribe()));
             }
         }
+        self.modules.set_ignored_releases(ignored);
         Ok(())
     }
 }

@@ -38,7 +38,7 @@ impl Modules {
             running: self.running_release(name),
             is_done: self.has_followed(known, release),
             failure: None,
-            lost: known.ranking.lost().map(|release| reference(release)).collect(),
+            lost: known.lost().map(|release| reference(release)).collect(),
         });
         self.update_progress(name, |old| {
             let new = progress?;
@@ -85,12 +85,21 @@ impl Modules {
         if lacking.iter().any(|(name, progress)| progress.failure.is_some() || is_failing(name)) {
             return Some(NodeState::Unavailable);
         }
-        (are_unread || !lacking.is_empty()).then_some(NodeState::Starting)
+        if are_unread && self.trusted_keys().is_empty() {
+            // Such a node starts no module for a release. It only has to read what it has fetched.
+            return Some(NodeState::CatchingUp);
+        }
+        if are_unread || !lacking.is_empty() {
+            return Some(NodeState::Starting);
+        }
+        // Any member can write an ignored release, so one must not affect a node that has a module to serve.
+        let ignores_a_module = self.ignored_releases().values().any(|ignored| ignored.content().is_some());
+        (modules.is_empty() && ignores_a_module).then_some(NodeState::Unavailable)
     }
 
-    /// The releases that do not run, and those that have lost.
+    /// The releases that are ignored, do not run, or have lost.
     pub(crate) fn release_troubles(&self, modules: &BTreeMap<String, Status>) -> Vec<Trouble> {
-        let mut troubles = Vec::new();
+        let mut troubles = self.ignored_release_troubles(modules);
         for (name, progress) in self.release_progress() {
             let (wanted, lacks) = (&progress.wanted, lacks(&progress, modules.get(&name)));
             let what = match (&progress.failure, lacks) {

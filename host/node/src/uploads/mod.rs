@@ -8,5 +8,5 @@ mod validate;
 
 pub(crate) use change::{Change, load_command};
 pub use store::has_uploads;
-pub(crate) use store::{FromRelease, read_files};
+pub(crate) use store::{FromRelease, installed_release, read_files};
 pub(crate) use validate::{is_module_name, module_name};

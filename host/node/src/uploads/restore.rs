@@ -22,7 +22,7 @@ impl Modules {
             }
             Err(error) => tracing::error!("uploaded modules cannot be started: {error}"),
         }
-        self.follow_releases();
+        self.follow_releases().await;
         self.end_startup();
     }
 

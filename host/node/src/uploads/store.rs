@@ -14,7 +14,7 @@ use std::io::{self, Write};
 use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use bytes::Bytes;
-use numax_introspect::{Problem, Upload};
+use numax_introspect::{Problem, ReleaseRef, Upload};
 use numax_os::owner::create_private_dir;
 use serde::{Deserialize, Serialize};
 
@@ -93,6 +93,13 @@ pub(super) struct ModuleStore {
 #[must_use]
 pub fn has_uploads(datastore: &Path) -> bool {
     ModuleStore::all(datastore).is_ok_and(|all| !all.is_empty())
+}
+
+/// The release of the version that starts with the node, if that version came from one.
+pub(crate) fn installed_release(datastore: &Path, name: &str) -> Option<ReleaseRef> {
+    let store = ModuleStore::new(datastore, name);
+    let Manifest { id, release, .. } = store.manifest(&store.record().ok()?.active?).ok()?;
+    Some(ReleaseRef { number: release?, id })
 }
 
 /// The contents of a stored version's component, policy, signature and the named static files. It skips what it cannot read.

@@ -39,6 +39,10 @@ impl OfflineDatastore {
         open().map_err(|source| NodeError::Datastore { path: path.to_owned(), source })
     }
 
+    pub(crate) fn replica(&self) -> &Replica {
+        &self.replica
+    }
+
     /// Imports JSON lines, as a running node does. Claims are refused, because they need a vote.
     ///
     /// # Errors

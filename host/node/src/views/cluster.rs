@@ -38,6 +38,7 @@ pub(crate) fn describe(
             clock_offset_ms: report.and_then(|report| report.clock_offset_ms),
             modules: report.and_then(|report| report.modules.clone()),
             versions: report.and_then(|report| report.versions.clone()),
+            storage_trouble: report.and_then(|report| report.storage_trouble.clone()),
             lacks,
             lag_ms,
         }

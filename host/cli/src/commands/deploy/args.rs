@@ -33,6 +33,9 @@ pub(crate) struct DeployArgs {
     /// With --cluster, also roll back to a release that the key with this id has signed (repeatable)
     #[arg(long, value_name = "KEY_ID", requires = "cluster")]
     pub signed_by: Vec<String>,
+    /// With --cluster, also roll back to a release that was signed for another cluster id
+    #[arg(long, requires = "cluster")]
+    pub other_cluster: bool,
     /// Send a request to the new version before it takes traffic, and require 2xx or 3xx (repeatable)
     ///
     /// Give a path such as /health, or a request such as 'POST /orders {"test":true}'. Its writes are committed.

@@ -12,12 +12,12 @@ use serde_json::json;
 use super::args::DeployArgs;
 use super::watch::Watch;
 use crate::commands::print_json;
+use crate::commands::releases::history;
 use crate::commands::releases::publisher::{Attachments, Known, Published, Publisher};
 use crate::commands::releases::rollback::restore;
 use crate::commands::releases::rollout::{self, POLL_INTERVAL, Rollout};
 use crate::exit::Failure;
 use crate::progress::note;
-use crate::target::failure;
 
 /// The values of `--env`. An error never repeats a value.
 pub(super) fn variable_names(list: &[String]) -> Result<BTreeSet<String>, Failure> {
@@ -41,9 +41,9 @@ pub(super) async fn deploy(
 ) -> Result<(), Failure> {
     let publisher = Publisher::connect(&args.targets, name, key).await?;
     let known = publisher.known().await?;
-    let before: ClusterFacts = publisher.client.fetch(&["cluster"], ()).await.map_err(failure)?;
-    let mut watch = Watch::new(args.watch, versions(&before, name).map(|(_, version)| version.traffic));
-    let undo = undo_action(args, &publisher, &known, &before);
+    let mut watch =
+        Watch::new(args.watch, versions(&known.reports, name).map(|(_, version)| version.traffic));
+    let undo = undo_action(args, &publisher, &known);
     if let Err(failure) = &undo
         && args.watch != Some(0)
     {
@@ -88,15 +88,13 @@ pub(super) async fn deploy(
 }
 
 /// The action that brings back the state before this release.
-fn undo_action(
-    args: &DeployArgs,
-    publisher: &Publisher,
-    known: &Known,
-    before: &ClusterFacts,
-) -> Result<Action, Failure> {
-    match known.module.releases.first().filter(|current| current.sha256.is_some()) {
-        Some(current) => restore(publisher, known, current, &args.signed_by),
-        None if versions(before, &publisher.module).any(|(_, version)| version.version.is_some()) => {
+fn undo_action(args: &DeployArgs, publisher: &Publisher, known: &Known) -> Result<Action, Failure> {
+    match history::from_current(&known.module).first().filter(|current| current.sha256.is_some()) {
+        Some(current) => restore(publisher, known, current, &args.signed_by, args.other_cluster),
+        None if versions(&known.reports, &publisher.module).any(|(_, version)| version.release.is_some()) => {
+            Err(Failure::failed(format!("{} has no record of the release that it replaces", publisher.label)))
+        }
+        None if versions(&known.reports, &publisher.module).any(|(_, version)| version.version.is_some()) => {
             Err(Failure::failed(
                 "the version that it replaces was deployed node by node, and has no signed record",
             ))

@@ -1,8 +1,11 @@
 //! Deploys node by node: stages a module on all nodes, switches them one at a time, and rolls back if one fails.
 
+use std::collections::BTreeMap;
+
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use numax_admin::{Client, ClientError};
+use numax_introspect::format::printable;
 use numax_introspect::text::short_hash;
 use numax_introspect::views::ClusterFacts;
 use numax_introspect::{Activation, Check, Problem, Traffic, Upload, UploadMode, Uploaded};
@@ -11,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::args::DeployArgs;
 use super::watch::Watch;
-use crate::commands::releases::rollout::POLL_INTERVAL;
+use crate::commands::releases::rollout::{POLL_INTERVAL, list_names};
 use crate::commands::run::signals::Signals;
 use crate::commands::{print, print_json};
 use crate::exit::Failure;
@@ -26,6 +29,7 @@ const INTERRUPTED: &str = "the deployment was interrupted";
 /// A node that has compiled the new version.
 struct Staged {
     label: String,
+    id: Value,
     client: Client,
     upload: Uploaded,
 }
@@ -35,6 +39,7 @@ pub(super) async fn deploy(args: &DeployArgs, name: &str, upload: &Upload) -> Re
     if !args.dry_run {
         switch_all(args, &nodes).await?;
     }
+    warn_of_other_members(name, &nodes).await;
     if args.json {
         print_json(&nodes.iter().map(Staged::json).collect());
     } else if let Some(Staged { upload, .. }) = nodes.first() {
@@ -50,6 +55,22 @@ pub(super) async fn deploy(args: &DeployArgs, name: &str, upload: &Upload) -> Re
     Ok(())
 }
 
+/// Nodes may have different roles, so a member that was left out is no failure.
+async fn warn_of_other_members(name: &str, nodes: &[Staged]) {
+    // An older node lists no members.
+    let lists = join_all(nodes.iter().map(|node| node.client.releases(Some(name)))).await;
+    let mut members = Vec::from_iter(lists.into_iter().flatten().flat_map(|list| list.members));
+    // A revocation that any node knows of comes last, and so replaces the other entries.
+    members.sort_by_key(|member| member.revoked);
+    let mut others = BTreeMap::from_iter(members.iter().map(|member| (&member.id, member)));
+    others.retain(|id, member| !member.revoked && nodes.iter().all(|node| node.id != **id));
+    if !others.is_empty() {
+        let names = printable(&list_names(others.values().map(|member| member.name.as_str()).collect()));
+        note(&format!("warning: these members do not get this version: {names}"));
+        note("to include them, name each with --node, or deploy with --cluster");
+    }
+}
+
 async fn stage_all(args: &DeployArgs, name: &str, upload: &Upload) -> Result<Vec<Staged>, Failure> {
     let mut clients: Vec<(String, Client)> = Vec::new();
     for node in args.targets.nodes()? {
@@ -63,29 +84,33 @@ async fn stage_all(args: &DeployArgs, name: &str, upload: &Upload) -> Result<Vec
     let stage = async |(label, client): (String, Client)| {
         let staging = async {
             // Compiling has no timeout, so a quick request first finds a node that hangs or a wrong token.
-            client.get("node", true).await?;
+            let node: Value = client.fetch(&["node"], ()).await?;
             if !args.check.is_empty() || args.watch > Some(0) {
                 require_checks(&client).await?;
             }
-            client.upload(name, upload, mode).await
+            Ok::<_, ClientError>((node["id"].clone(), client.upload(name, upload, mode).await?))
         };
-        let upload =
-            with_ticks(&format!("{label}: uploading and compiling"), staging).await.map_err(|error| {
-                Failure::new(exit_code(&error), format!("{label}: {}\nno node was switched", reason(&error)))
-            })?;
+        let (id, upload) = with_ticks(&format!("{label}: uploading and compiling"), staging)
+            .await
+            .map_err(|error| (exit_code(&error), format!("{label}: {}", reason(&error))))?;
         note(&format!("{label}: compiled"));
         for (sign, lines) in [('+', &upload.gained), ('-', &upload.lost), ('~', &upload.changed)] {
             lines.iter().for_each(|line| note(&format!("  {sign} {line}")));
         }
-        Ok::<_, Failure>(Staged { label, client, upload })
+        Ok(Staged { label, id, client, upload })
     };
-    let mut staged = Vec::new();
+    let (mut staged, mut failures) = (Vec::new(), Vec::new());
     for group in clients.chunks(PARALLEL_UPLOADS) {
         for result in join_all(group.iter().cloned().map(&stage)).await {
-            staged.push(result?);
+            match result {
+                Ok(node) => staged.push(node),
+                Err(failure) => failures.push(failure),
+            }
         }
     }
-    Ok(staged)
+    let Some(&(code, _)) = failures.first() else { return Ok(staged) };
+    let causes = String::from_iter(failures.iter().map(|(_, cause)| format!("{cause}\n")));
+    Err(Failure::new(code, format!("{causes}no node was switched")))
 }
 
 /// An older node can neither run checks nor report a version's traffic. Such a node has no route for releases either.

@@ -1,5 +1,7 @@
 //! `numax releases`, and what the commands that publish a release share.
 
+pub(crate) mod history;
+mod node_progress;
 pub(crate) mod publisher;
 pub(crate) mod rollback;
 pub(crate) mod rollout;
@@ -42,7 +44,10 @@ pub(crate) fn list(args: &ReleasesArgs) -> Result<(), Failure> {
         eprintln!("the node knows no release{of}; publish one with `numax deploy --cluster`");
         return Ok(());
     }
-    let rows = list.modules.iter().flat_map(|module| module.releases.iter().map(move |it| row(module, it)));
+    let rows = list
+        .modules
+        .iter()
+        .flat_map(|module| history::all(module).into_iter().map(move |it| row(module, it)));
     let head = ["MODULE", "RELEASE", "ID", "CONTENT", "AGE", "KEY", "STATE"];
     print(table(head, rows.collect()).trim_end());
     for module in &list.modules {
@@ -63,9 +68,10 @@ fn row(module: &ModuleReleases, release: &ReleaseFacts) -> [String; 7] {
         (Some(hash), None) => hash.to_owned(),
     };
     let is_current = module.releases.first().is_some_and(|current| current.id == release.id);
-    let running = module.progress.as_ref().and_then(|progress| progress.running.as_ref());
-    let is_active = running.is_some_and(|running| running.id == release.id);
-    let states = [(is_current, "current"), (is_active, "active here"), (release.lost, "lost")];
+    let (is_active, is_ignored) = (history::is_active(module, release), history::is_ignored(module, release));
+    let is_lost = release.lost && !is_ignored;
+    let states =
+        [(is_current, "current"), (is_ignored, "ignored"), (is_active, "active here"), (is_lost, "lost")];
     [
         module.module.clone(),
         release.number.to_string(),

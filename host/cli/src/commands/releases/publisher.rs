@@ -7,14 +7,15 @@ use bytes::Bytes;
 use numax_admin::{Client, ClientError};
 use numax_introspect::format::{counted, now_ms, printable};
 use numax_introspect::text::short_hash;
+use numax_introspect::views::{ClusterFacts, KnownMember};
 use numax_introspect::{Check, ModuleReleases, Publication, Uploaded};
 use numax_net::NodeKey;
-use numax_releases::{Action, Hash, Record, Statement};
+use numax_releases::{Action, Hash, MAX_UNVERIFIED_NUMBER, Record, Statement};
 use serde_json::{Value, json};
 
 use crate::exit::{DENIED, Failure};
 use crate::progress::{note, size, with_ticks};
-use crate::target::{TargetsArgs, exit_code, new_route_failure, reason};
+use crate::target::{TargetsArgs, exit_code, failure, new_route_failure, reason};
 
 /// Publishes the records of one module through one node.
 pub(crate) struct Publisher {
@@ -28,6 +29,9 @@ pub(crate) struct Publisher {
 pub(crate) struct Known {
     pub cluster: Hash,
     pub module: ModuleReleases,
+    pub members: Vec<KnownMember>,
+    /// The reports of the nodes.
+    pub reports: ClusterFacts,
 }
 
 /// What goes with a record.
@@ -43,6 +47,8 @@ pub(crate) struct Attachments<'a> {
 pub(crate) struct Published {
     pub record: Record,
     pub dry_run: bool,
+    /// The nodes that the first node had recorded.
+    pub members: Vec<KnownMember>,
     changes: Uploaded,
     sent_files: usize,
     sent_bytes: u64,
@@ -76,8 +82,10 @@ impl Publisher {
             ));
         }
         let first = || ModuleReleases { next_number: 1, ..ModuleReleases::default() };
-        let module = list.modules.into_iter().find(|it| it.module == self.module).unwrap_or_else(first);
-        Ok(Known { cluster: self.parse_hash(&list.cluster)?, module })
+        let mut module = list.modules.into_iter().find(|it| it.module == self.module).unwrap_or_else(first);
+        let reports: ClusterFacts = self.client.fetch(&["cluster"], ()).await.map_err(failure)?;
+        module.next_number = module.next_number.max(highest_reported(&reports, &self.module) + 1);
+        Ok(Known { cluster: self.parse_hash(&list.cluster)?, module, members: list.members, reports })
     }
 
     pub(crate) async fn publish(
@@ -114,7 +122,7 @@ impl Publisher {
             checks.iter().for_each(|check| note(&format!("{label}: passed the check {check}")));
             note(&format!("{label}: published release {}", record.statement().number));
         }
-        Ok(Published { record, dry_run, changes, sent_files, sent_bytes })
+        Ok(Published { record, dry_run, members: known.members.clone(), changes, sent_files, sent_bytes })
     }
 
     fn sign(&self, known: &Known, action: Action) -> Result<Record, Failure> {
@@ -159,6 +167,13 @@ impl Publisher {
         };
         Failure::new(exit_code(error), format!("{}: {}\n{outcome}", self.label, reason(error)))
     }
+}
+
+/// A peer may have accepted a release that the first node has no record of, as after a restore. It would refuse a lower number.
+fn highest_reported(reports: &ClusterFacts, module: &str) -> u64 {
+    let versions = reports.nodes.iter().filter_map(|node| node.versions.as_ref()?.get(module));
+    let numbers = versions.flat_map(|it| [it.release, it.pending.as_ref().map(|pending| pending.release)]);
+    numbers.flatten().filter(|number| *number <= MAX_UNVERIFIED_NUMBER).max().unwrap_or(0)
 }
 
 impl Published {

@@ -6,7 +6,7 @@ use clap::Args;
 use numax_releases::Action;
 
 use super::publisher::{Attachments, Publisher};
-use super::rollout;
+use super::{history, rollout};
 use crate::commands::node::{self, ModuleArgs};
 use crate::exit::Failure;
 use crate::target::runtime;
@@ -32,13 +32,13 @@ pub(crate) fn run(args: &UndeployArgs) -> Result<(), Failure> {
     runtime()?.block_on(async {
         let publisher = Publisher::connect(targets, module, key).await?;
         let known = publisher.known().await?;
-        match known.module.releases.first() {
+        match history::all(&known.module).first() {
             None => {
                 return Err(Failure::failed(format!(
                     "{module} has no releases; to remove a module that was deployed node by node, leave out --cluster and --key"
                 )));
             }
-            Some(current) if current.sha256.is_none() => {
+            Some(current) if current.sha256.is_none() && history::is_settled(&known.module, current) => {
                 return Err(Failure::failed(format!("release {} has already removed {module}", current.number)));
             }
             Some(_) => {}

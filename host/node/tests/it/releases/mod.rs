@@ -2,5 +2,6 @@
 
 mod cluster;
 mod refusals;
+mod restored;
 mod site;
 mod values;

@@ -68,8 +68,8 @@ async fn a_member_can_neither_forge_a_release_nor_bring_an_old_one_back() {
     a.write_rows(&forged, evil.files.clone()).await;
     a.stop().await;
     let a = site.start("a", &[]).await;
-    a.until("ready", async |node| node.state() == NodeState::Ready).await;
-    assert!(a.modules.all().is_empty() && a.troubles().is_empty(), "{}", a.troubles());
+    a.reports("it ignores release 99").await;
+    assert!(a.modules.all().is_empty());
     assert!(a.modules.list_releases(None).await.unwrap().ignored[0].contains("is not trusted"));
 
     let first = site.deploy(&a, &App::new("one")).await;
@@ -83,11 +83,29 @@ async fn a_member_can_neither_forge_a_release_nor_bring_an_old_one_back() {
     a.stop().await;
     let a = site.start("a", &[]).await;
     a.follows(&second).await;
-    assert_eq!((a.label().await, a.numbers().await), ("two".to_owned(), vec![2, 1]));
+    assert_eq!((a.label().await, a.numbers().await), ("two".to_owned(), vec![101, 100]));
     // The node has stored the newer release again, so an empty node ends on it.
     let b = site.start("b", &[&a]).await;
     b.follows(&second).await;
     tokio::join!(a.stop(), b.stop());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn junk_neither_makes_a_serving_node_unready_nor_uses_up_the_numbers() {
+    let (site, evil) = (Site::new(), App::new("evil"));
+    let a = site.start("a", &[]).await;
+    site.deploy(&a, &App::new("one")).await;
+    let own_key = NodeKey::load_or_create(&site.world.path("a")).unwrap();
+    for (module, number) in [("app", (1 << 53) - 1), ("app", 7), ("other", 1)] {
+        let junk = Statement { module: module.to_owned(), number, ..a.next(evil.action()).await };
+        a.write_rows(&sign(&own_key, junk), BTreeMap::new()).await;
+    }
+    a.reports("of other").await;
+    assert!(a.troubles().contains("it ignores release 7"), "{}", a.troubles());
+    assert_eq!((a.state(), a.label().await), (NodeState::Ready, "one".to_owned()));
+    assert_eq!(site.deploy(&a, &App::new("two")).await.statement().number, 8);
+    assert!(!a.troubles().contains("of app"), "{}", a.troubles());
+    a.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,6 +1,7 @@
 //! `numax deploy --cluster`, `releases`, `rollback` and `undeploy --cluster` on real nodes.
 
 mod bad_input;
+mod changes;
 mod kills;
 
 use serde_json::{Value, json};
