@@ -321,7 +321,7 @@ impl RuntimeIntrospection for Modules {
         if query.at.is_some() {
             return self.node().past().keys(query).await;
         }
-        look(self, move |store| numax_store_tools::look::keys(store, &query)).await
+        crate::values::list_keys(self.node(), query).await
     }
 
     async fn values(&self, key: String, query: ValueQuery) -> Result<ValueFacts, Problem> {

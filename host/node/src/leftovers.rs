@@ -1,7 +1,8 @@
-//! Removes what interrupted uploads of files and large documents have left. docs/design/blobs.md gives the rules.
+//! Removes what interrupted uploads of files and large documents have left, and the chunks of deleted files on a full disk.
+//! docs/design/blobs.md gives the rules.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use numax_blobs::{Leftover, find_leftovers};
 use numax_replica::Replica;
@@ -22,6 +23,13 @@ const INTERVAL: Duration = Duration::from_secs(600);
 /// and retirements, and to apply what they have received.
 const SETTLE: Duration = Duration::from_secs(10);
 
+/// How often a node checks whether it has refused writes for lack of space.
+const FULL_DISK_CHECK: Duration = Duration::from_secs(1);
+
+/// After asking its peers for deleted files, a node pauses for this many times as long, up to a minute. That bounds the load of a
+/// node that stays full.
+const FULL_DISK_PAUSE_FACTOR: u32 = 10;
+
 /// The task that runs the rounds. Dropping this stops it.
 pub(crate) struct LeftoverTask(AbortHandle);
 
@@ -29,13 +37,8 @@ impl LeftoverTask {
     pub(crate) fn start(datastore: Arc<Datastore>, inspector: Option<Arc<Inspector>>) -> Arc<Self> {
         let task = numax_tasks::spawn(async move {
             datastore.wait().await;
-            sleep(FIRST_ROUND).await;
-            loop {
-                if let Err(reason) = remove_leftovers(&datastore, inspector.as_deref(), SETTLE).await {
-                    tracing::info!("the rows of interrupted uploads stay for now: {reason}");
-                }
-                sleep(INTERVAL).await;
-            }
+            let inspector = inspector.as_deref();
+            tokio::join!(run_rounds(&datastore, inspector), free_full_disk(&datastore, inspector));
         });
         Arc::new(Self(task.abort_handle()))
     }
@@ -48,6 +51,39 @@ impl LeftoverTask {
 impl Drop for LeftoverTask {
     fn drop(&mut self) {
         self.stop();
+    }
+}
+
+async fn run_rounds(datastore: &Datastore, inspector: Option<&Inspector>) {
+    sleep(FIRST_ROUND).await;
+    loop {
+        if let Err(reason) = remove_leftovers(datastore, inspector, SETTLE).await {
+            tracing::info!("the rows of interrupted uploads stay for now: {reason}");
+        }
+        sleep(INTERVAL).await;
+    }
+}
+
+/// While the disk is too full for the batches of peers, removes the chunks of the files that they have deleted.
+async fn free_full_disk(datastore: &Datastore, inspector: Option<&Inspector>) {
+    let (Some(open), Some(inspector)) = (datastore.opened(), inspector) else { return };
+    let mut seen = 0;
+    loop {
+        sleep(FULL_DISK_CHECK).await;
+        let refusals = open.replica.refusals_for_space();
+        if std::mem::replace(&mut seen, refusals) == refusals {
+            continue;
+        }
+        let began = Instant::now();
+        match inspector.remove_deleted_chunks().await {
+            Ok(0) => sleep((began.elapsed() * FULL_DISK_PAUSE_FACTOR).min(Duration::from_secs(60))).await,
+            Ok(files) => tracing::info!(
+                files,
+                "the disk is full; removed the content of files that a peer has deleted"
+            ),
+            // The node has already reported its full disk.
+            Err(error) => tracing::debug!(%error, "cannot remove the content of deleted files"),
+        }
     }
 }
 

@@ -25,6 +25,7 @@ mod introspect;
 mod known_nodes;
 mod leftovers;
 mod lock;
+mod log_age;
 pub mod logs;
 mod meters;
 mod modules;

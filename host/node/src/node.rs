@@ -27,6 +27,7 @@ use crate::history::History;
 use crate::inspector::Inspector;
 use crate::known_nodes::KnownNodes;
 use crate::leftovers::{LeftoverTask, remove_leftovers};
+use crate::log_age::LogAgeTask;
 use crate::names::Names;
 use crate::snapshots::Snapshots;
 use crate::store_sizes::StoreSizes;
@@ -50,8 +51,10 @@ pub struct Node {
     /// Absent in a deterministic run, whose batches must not depend on real time.
     expiry: Option<Arc<Expiry>>,
     leftovers: Option<Arc<LeftoverTask>>,
+    log_age: Option<Arc<LogAgeTask>>,
     pub(crate) sizes: StoreSizes,
     pub(crate) imported_files: crate::values::OpenFiles,
+    pub(crate) exported_files: crate::values::ExportedFiles,
     /// Held by the undo that writes.
     pub(crate) undo_lock: Arc<tokio::sync::Mutex<()>>,
     /// The task that cleans up the notes of undos. It is absent in the task's own clone, which would keep it alive.
@@ -116,6 +119,7 @@ impl Node {
             Expiry::start(datastore.clone(), cluster.as_ref().map(|cluster| cluster.inspector.clone()));
         let leftovers =
             LeftoverTask::start(datastore.clone(), cluster.as_ref().map(|it| it.inspector.clone()));
+        let log_age = LogAgeTask::start(config, datastore.clone(), &archiver);
         let bound = cluster.as_ref().and_then(|cluster| cluster.address().listen);
         let own = |bound| Arc::new([Protocol::Udp, Protocol::Tcp].map(|spoken| OwnPort::new(spoken, bound)));
         let node = Self {
@@ -128,8 +132,10 @@ impl Node {
             added_peers,
             expiry: Some(expiry),
             imported_files: Default::default(),
+            exported_files: Default::default(),
             undo_lock: Arc::default(),
             leftovers: Some(leftovers),
+            log_age,
             archiver,
             snapshots,
             sizes: StoreSizes::default(),
@@ -163,11 +169,13 @@ impl Node {
             added_peers: None,
             expiry: None,
             imported_files: Default::default(),
+            exported_files: Default::default(),
             undo_lock: Arc::default(),
             undo_notes: None,
             retire_lock: Arc::default(),
             claim_conflicts: None,
             leftovers: None,
+            log_age: None,
             snapshots,
             sizes: StoreSizes::default(),
             history: Arc::default(),
@@ -355,6 +363,10 @@ impl Node {
         if let Some(leftovers) = &self.leftovers {
             leftovers.stop();
         }
+        if let Some(log_age) = &self.log_age {
+            log_age.stop();
+        }
+        self.exported_files.clear();
         if let Some(expiry) = &self.expiry {
             expiry.stop();
         }

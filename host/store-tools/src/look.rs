@@ -112,6 +112,7 @@ pub fn keys(store: &Store, query: &KeyQuery) -> Result<KeyPage, RestError> {
         after = Some(last);
     }
     let mut page = Page { keys: Vec::new(), bytes: 0, limit: query.limit.unwrap_or(LIMIT).clamp(1, LIMIT) };
+    let mut is_resumed = file.is_some();
     for family in families {
         loop {
             while let Some(pieces) = &mut file
@@ -122,6 +123,10 @@ pub fn keys(store: &Store, query: &KeyQuery) -> Result<KeyPage, RestError> {
                 }
                 let piece = pieces.next(store)?;
                 page.push(family, pieces.key(), Some(piece), None);
+            }
+            // The caller may have kept old rows for the rest of that file. Later keys are read from new ones.
+            if std::mem::take(&mut is_resumed) {
+                page.limit = page.keys.len();
             }
             let Some(key) = family.next_key(store, &prefix, after.as_ref())? else { break };
             if family.has(store, &key)? {
@@ -145,6 +150,12 @@ pub fn keys(store: &Store, query: &KeyQuery) -> Result<KeyPage, RestError> {
         after = None;
     }
     Ok(KeyPage { keys: page.keys, ..KeyPage::default() })
+}
+
+/// Whether a cursor points into a file. If the file is replaced, only the store that gave the cursor can continue it.
+#[must_use]
+pub fn is_within_file(cursor: &str) -> bool {
+    cursor.split_once(' ').is_some_and(|(family, _)| family.contains('@'))
 }
 
 /// A page of keys that is being filled.

@@ -18,6 +18,7 @@ mod files;
 mod foreign_files;
 mod guests;
 mod legacy;
+mod log_age;
 mod machine;
 mod new;
 mod node_keys;

@@ -242,6 +242,10 @@ settings! {
     /// Size of the log kept for peers to catch up from, capped at an eighth of the disk; peers that are further behind
     /// get a full state transfer
     op_log_budget: ByteSize = "1GiB", ["storage", "op_log_budget", "NX_OP_LOG_BUDGET", "--op-log-budget", "SIZE"];
+    /// How long the log and its checkpoint keep deleted values, counted while the node runs; defaults to `history`, and is
+    /// unlimited if zero or if both are unset
+    op_log_max_age: Option<Duration>,
+        ["storage", "op_log_max_age", "NX_OP_LOG_MAX_AGE", "--op-log-max-age", "DURATION"];
     /// Snapshot directory or s3://BUCKET/PREFIX; defaults to `snapshots` in the datastore
     snapshot_dir: Option<Location>, ["storage", "snapshot_dir", "NX_SNAPSHOT_DIR", "--snapshot-dir", "PLACE"];
     /// Time between scheduled snapshots; off if unset (SIGUSR1 creates one immediately)

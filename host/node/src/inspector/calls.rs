@@ -34,6 +34,8 @@ pub(super) enum Request {
     Stores(Vec<String>),
     /// Returns the batches that cover all others on the peer.
     Heads,
+    /// Returns for each of these uploads whether the peer has removed it.
+    RemovedUploads(Vec<super::uploads::Upload>),
     /// Returns the current and former members that have this name, or an id that starts with it.
     Named(String),
 }

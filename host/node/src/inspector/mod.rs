@@ -2,7 +2,7 @@
 //! writes of a node that retires.
 //!
 //! Replication does not depend on any of this. Nothing is sent unless somebody watches or retires a node, rows are known to differ,
-//! or an interrupted upload has left rows.
+//! an interrupted upload has left rows, or the disk is full.
 
 mod calls;
 mod catch_up;
@@ -13,6 +13,7 @@ mod report;
 mod retirement;
 mod sessions;
 mod snapshot;
+mod uploads;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
@@ -294,6 +295,7 @@ impl Inspector {
                 Ok(Value::Null)
             }
             Request::Retire(request) => Ok(json!(self.hand_over_and_retire(request).await.map(drop))),
+            Request::RemovedUploads(uploads) => Ok(json!(self.removed_here(&uploads).await?)),
             Request::Heads => Ok(json!(self.own_heads().await?)),
             Request::Named(text) => Ok(json!(self.named(&text))),
             Request::Stores(batches) => self.stores(&batches).await.map(Value::Bool),

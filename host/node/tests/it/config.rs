@@ -35,6 +35,7 @@ copies_short = "answer"
 copies_wait = "1s"
 cache_rows = 10
 op_log_budget = "64MiB"
+op_log_max_age = "7d"
 snapshot_dir = "snapshots"
 snapshot_interval = "1h"
 snapshot_keep = 3

@@ -91,7 +91,10 @@ fn deadlines_and_file_contents_survive_exports_snapshots_and_replays() {
     assert_eq!(node.get(&next), json!({ "keys": [pieces[9]], "next": null }));
     import(&site, "a", &exported, "--dry-run").says(0, &["checked 3 keys", "3 unchanged"]);
     site.numax("snapshot create --data a").says(0, &[]);
+    assert_eq!(node.get("keys?prefix=k&family=blobs&values=true&limit=9")["next"], page["next"]);
     import(&site, "a", &file("k", b"other"), "").says(0, &[]);
+    assert_eq!(node.get(&next), json!({ "keys": [pieces[9]], "next": null }));
+    // The node keeps the replaced version for one request.
     node.call(&format!("GET {next}"), "").problem(404, "export again");
     site.numax("remove k --data a").says(0, &[]);
     site.numax("inspect k --data a").says(1, &["there is nothing"]);

@@ -103,6 +103,30 @@ fn a_node_is_not_ready_while_its_disk_is_full() {
 }
 
 #[test]
+fn a_follower_whose_disk_is_full_of_files_recovers_when_they_are_deleted() {
+    let Some(disk) = small_disk::SmallDisk::new(48) else { return };
+    let (site, data) = (Site::new(), disk.path().join("data"));
+    let a = site.serve("a", "--listen 127.0.0.1:0");
+    let mut b = site.serve(data.to_str().unwrap(), &format!("--peer {}", a.listener("cluster")));
+    until_connected(&a);
+    // 20 files of 3 MiB
+    let file = format!(r#"{{"family": "blobs", "value": {{"data": "{}"}}}}"#, "AAAA".repeat(1 << 20));
+    for number in 0..20 {
+        a.call(&format!("PUT keys/file-{number}"), &file).expect(204, "");
+    }
+    b.process.line("the disk is nearly full");
+
+    for number in 3..20 {
+        site.numax(&format!("remove file-{number} --data a")).expect(0, &[]);
+    }
+    a.call("PUT keys/last", REGISTER).expect(204, "");
+    until("the follower has caught up", || b.call("GET keys/last", "").status == 200);
+    until("the follower accepts writes", || b.call("PUT keys/own", REGISTER).status == 204);
+    let export = |data: &str| site.numax(&format!("export file- --data {data}")).expect(0, &[]).out;
+    assert!(export("a") == export(data.to_str().unwrap()));
+}
+
+#[test]
 fn a_restarted_node_catches_up_first_and_a_stopping_node_warns_of_unconfirmed_writes() {
     let site = Site::new();
     let a = site.serve("a", "--listen 127.0.0.1:0");
