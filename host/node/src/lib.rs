@@ -58,6 +58,7 @@ pub use introspect::snapshot_facts;
 pub use known_nodes::nodes_known_to;
 pub use modules::{ModuleError, Modules, State, Status, audit_log, guarded, load};
 pub use node::Node;
+pub use releases::RestoredRelease;
 pub use retire::nodes_recorded_in;
 pub use snapshots::{SnapshotStats, Snapshots, cluster_of};
 pub use telemetry::Telemetry;

@@ -14,3 +14,5 @@ mod restored;
 mod scan;
 mod status;
 mod version;
+
+pub use restored::RestoredRelease;
