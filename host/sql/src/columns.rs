@@ -1,12 +1,12 @@
 //! How the bytes of a value become the cells of a row.
 
-use std::{collections::BTreeMap, str};
+use std::str;
 
 use bytes::Bytes;
 use numax_policy::tables::{ColumnType, Table};
 use serde_json::value::RawValue;
 
-use crate::query::Value;
+use crate::{json, query::Value};
 
 /// What a row is derived from.
 #[derive(Debug)]
@@ -55,16 +55,13 @@ impl<'a> Cells<'a> {
             }
             Content::Object(_) if table.columns.is_empty() => {}
             Content::Object(bytes) => {
-                let parsed = serde_json::from_slice::<Option<BTreeMap<String, &RawValue>>>(bytes);
+                let members = json::members(bytes);
                 // A value that is no object counts as one misfit.
-                cells.misfits.extend(table.columns.first().filter(|_| parsed.is_err()).map(|it| &*it.name));
-                let members = parsed.ok().flatten().unwrap_or_default();
+                cells.misfits.extend(table.columns.first().filter(|_| members.is_none()).map(|it| &*it.name));
+                let members = members.unwrap_or_default();
                 for column in &table.columns {
-                    let member = members.get(&column.name);
-                    cells.push(
-                        &column.name,
-                        member.map_or(Some(Value::Null), |json| from_member(column.ty, json.get())),
-                    );
+                    let convert = |member: &&[u8]| from_member(column.ty, json::valid(member)?);
+                    cells.push(&column.name, members.get(&column.name).map_or(Some(Value::Null), convert));
                 }
             }
             Content::Element => {}
@@ -87,10 +84,9 @@ fn from_field(ty: ColumnType, bytes: &[u8]) -> Option<Value> {
         ColumnType::Blob => Some(Value::Blob(bytes.to_vec())),
         ColumnType::Text => Some(Value::Text(str::from_utf8(bytes).ok()?.to_string())),
         ColumnType::Integer | ColumnType::Real | ColumnType::Json => {
-            let text = str::from_utf8(bytes).ok()?;
-            let json = serde_json::from_str::<&RawValue>(text).ok()?.get();
-            if ty == ColumnType::Json && json != "null" {
-                Some(Value::Text(text.to_string()))
+            let json = json::valid(bytes)?;
+            if ty == ColumnType::Json && json != "null" && !json::is_too_deep(json) {
+                from_field(ColumnType::Text, bytes)
             } else {
                 from_member(ty, json)
             }
@@ -100,28 +96,16 @@ fn from_field(ty: ColumnType, bytes: &[u8]) -> Option<Value> {
 
 /// The cell for valid JSON without surrounding space, or `None` if it does not fit.
 fn from_member(ty: ColumnType, json: &str) -> Option<Value> {
-    let string = || serde_json::from_str::<String>(json).ok();
     match (ty, json) {
         (_, "null") => Some(Value::Null),
-        (ColumnType::Text, _) => string().map(Value::Text),
-        (ColumnType::Blob, _) => string().map(|text| Value::Blob(text.into_bytes())),
+        (ColumnType::Text, _) => json::string(json).map(Value::Text),
+        (ColumnType::Blob, _) => json::string(json).map(|text| Value::Blob(text.into_bytes())),
         (ColumnType::Integer, "true") => Some(Value::Integer(1)),
         (ColumnType::Integer, "false") => Some(Value::Integer(0)),
-        (ColumnType::Integer, _) => json.parse().ok().map(Value::Integer),
+        (ColumnType::Integer, _) => json::integer(json).map(Value::Integer),
         (ColumnType::Real, _) => json.parse().ok().filter(|number: &f64| number.is_finite()).map(Value::Real),
-        (ColumnType::Json, _) => Some(Value::Text(compact(json))),
+        (ColumnType::Json, _) => (!json::is_too_deep(json)).then(|| Value::Text(json::compact(json))),
     }
-}
-
-/// Removes the space between the tokens of valid JSON. Parsing and serialising it would reorder members and round numbers.
-fn compact(json: &str) -> String {
-    let (mut in_string, mut escaped) = (false, false);
-    let keep = |c: &char| {
-        in_string ^= *c == '"' && !escaped;
-        escaped = *c == '\\' && !escaped;
-        in_string || !c.is_ascii_whitespace()
-    };
-    json.chars().filter(keep).collect()
 }
 
 /// The strings, numbers and booleans of a `json` cell that is an array.

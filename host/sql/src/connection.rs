@@ -9,8 +9,10 @@ use numax_policy::tables::Table;
 use rusqlite::{ErrorCode, OpenFlags, Statement, StatementStatus, config::DbConfig, limits::Limit};
 
 use crate::{
+    clock,
     error::{Error, QueryFault, is_from_system},
     guard::Guard,
+    math_functions,
     query::{Answer, MAX_BYTES, Query, Value},
     shared::Target,
     sqlite::{self, Budget},
@@ -79,6 +81,8 @@ impl Connection {
             sqlite.set_prepared_statement_cache_capacity(CACHED_STATEMENTS);
             sqlite.progress_handler(PROGRESS_INSTRUCTIONS, Some(sqlite::must_stop))?;
             text_functions::register(&sqlite)?;
+            math_functions::register(&sqlite)?;
+            clock::refuse_omitted_times(&sqlite)?;
             let guard = Guard::install(&mut sqlite, tables)?;
             LIMITS.into_iter().try_for_each(|(limit, value)| sqlite.set_limit(limit, value).map(drop))?;
             Ok(Self { target: target.clone(), sqlite, guard, accepted: HashMap::new() })
@@ -105,14 +109,8 @@ impl Connection {
         };
         let budget = Budget::new(HEAP_MIB << 20, Box::new(must_stop));
         let result = work(self);
-        let used_clock = sqlite::take_clock_request();
         if budget.has_stopped() {
             return Err(QueryFault::Failed(Error::Interrupted));
-        }
-        if used_clock && result.is_ok() {
-            return Err(QueryFault::invalid(
-                "a query cannot read the clock; pass the current time as a parameter",
-            ));
         }
         result
     }
@@ -133,6 +131,11 @@ impl Connection {
         statement.reset_status(StatementStatus::FullscanStep);
         statement.reset_status(StatementStatus::AutoIndex);
         let rows = collect_rows(&mut statement, query)?;
+        if sqlite::was_clock_requested()
+            && (tables.is_empty() || clock::is_requested_by(&self.sqlite, sql, query.parameters)?)
+        {
+            return Err(QueryFault::invalid(clock::REFUSAL));
+        }
         let steps = |counter| u64::from(statement.get_status(counter).unsigned_abs());
         let scanned = steps(StatementStatus::FullscanStep).max(steps(StatementStatus::AutoIndex));
         Ok(Answer { columns, rows, tables, version: 0, scanned })

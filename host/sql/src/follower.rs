@@ -17,6 +17,7 @@ use crate::{
     schema,
     shared::{Rebuild, Shared, Target},
     tracker::{REPLACED, Tracker, check_running},
+    wal,
 };
 
 /// How long the follower collects batches for one transaction, unless a query waits.
@@ -148,7 +149,7 @@ impl Follower<'_> {
     /// Commits a transaction, and publishes it to queries.
     fn catch_up(&self, tracker: &mut Tracker, path: &Arc<Path>) -> Result<(), Fault> {
         let (moment, committed) = tracker.catch_up()?;
-        let mut failure = None;
+        let (mut failure, wal_bytes) = (None, tracker.writer.wal.bytes());
         self.shared.state.send_modify(|state| {
             match state.target.as_mut().filter(|target| target.path == *path) {
                 Some(target) => {
@@ -163,11 +164,20 @@ impl Follower<'_> {
             (state.moment, state.behind_since) = (moment, None);
             let status = &mut state.status;
             status.rebuilds += u64::from(status.rebuild.take().is_some());
-            (status.misfits, status.file_bytes) = (tracker.writer.misfits, tracker.writer.file_bytes);
+            status.misfits = tracker.writer.misfits;
+            (status.file_bytes, status.wal_bytes) = (tracker.writer.file_bytes + wal_bytes, wal_bytes);
             failure = status.failure.take();
         });
         if failure.is_some() {
             tracing::info!("the SQL tables are up to date again");
+        }
+        if wal_bytes >= wal::NORMAL_BYTES {
+            tracker.writer.trim_wal();
+            let wal_bytes = tracker.writer.wal.bytes();
+            self.shared.update_quietly(|state| {
+                (state.status.file_bytes, state.status.wal_bytes) =
+                    (tracker.writer.file_bytes + wal_bytes, wal_bytes);
+            });
         }
         Ok(())
     }

@@ -4,7 +4,8 @@
 //! it, and it is rebuilt from the rows whenever it cannot be trusted. This crate knows nothing of WebAssembly.
 //!
 //! - Writing: `follower` opens or rebuilds the file. `tracker` brings it up to date: `changes` lists the rows to read, `source`
-//!   reads them, `columns` converts them, and `writer` stores them with the statements of `schema`.
+//!   reads them, `columns` converts them, and `writer` stores them with the statements of `schema`. `wal` bounds SQLite's log.
+//! - Searching: `words` splits texts and search terms into tokens.
 //! - Reading: `pool` lends a `connection`, which runs a statement after `guard` has accepted it.
 //!
 //! docs/design/sql.md gives the reasons.
@@ -12,6 +13,7 @@
 #![deny(unsafe_code)]
 
 mod changes;
+mod clock;
 mod columns;
 mod connection;
 mod database;
@@ -19,6 +21,8 @@ mod error;
 mod files;
 mod follower;
 mod guard;
+mod json;
+mod math_functions;
 mod pool;
 mod query;
 mod row;
@@ -28,7 +32,11 @@ mod source;
 #[allow(unsafe_code, reason = "rusqlite has no safe interface to SQLite's allocator and clock")]
 mod sqlite;
 mod text_functions;
+#[allow(unsafe_code, reason = "rusqlite has no safe interface to the tokenizers of FTS5")]
+mod tokenizer;
 mod tracker;
+mod wal;
+mod words;
 mod writer;
 
 pub use database::Database;

@@ -10,12 +10,14 @@ pub(crate) const INTERNAL: &str = "
     CREATE TABLE _misfits (number INTEGER, id BLOB, entry BLOB, count INTEGER, PRIMARY KEY (number, id, entry)) WITHOUT ROWID;";
 
 /// Raise this whenever the same rows would give another file. Existing files are then rebuilt.
-const LAYOUT_VERSION: u32 = 1;
+const LAYOUT_VERSION: u32 = 2;
 
 /// A text that differs whenever the files of two declarations would differ.
 pub(crate) fn declaration(tables: &[Table]) -> String {
     let lines = tables.iter().map(|table| format!("{} = {table}\n", table.name));
-    format!("layout {LAYOUT_VERSION}\n{}", String::from_iter(lines))
+    // FTS5 deletes a row by splitting its text again, so a file needs the Unicode data that it was built with.
+    let unicode = [char::UNICODE_VERSION, unicode_normalization::UNICODE_VERSION];
+    format!("layout {LAYOUT_VERSION}, Unicode {unicode:?}\n{}", String::from_iter(lines))
 }
 
 /// The columns that identify a row.
@@ -111,7 +113,7 @@ impl Statements {
             let search_name = quote(&search_table);
             let unindexed = join(keys.iter().map(|key| format!("{} UNINDEXED", quote(key))));
             let indexed = join(table.search.iter().map(|column| quote(column)));
-            create += &format!("CREATE VIRTUAL TABLE {search_name} USING fts5({unindexed}, {indexed}, content={name}, content_rowid='_rowid_');");
+            create += &format!("CREATE VIRTUAL TABLE {search_name} USING fts5({unindexed}, {indexed}, content={name}, content_rowid='_rowid_', tokenize=numax);");
             Search {
                 cells: table.search.iter().filter_map(cell_index).collect(),
                 insert: format!("INSERT INTO {search_name} (_rowid_, {indexed}) VALUES ({})", placeholders(table.search.len() + 1)),

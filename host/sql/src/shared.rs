@@ -14,6 +14,8 @@ use numax_policy::tables::Table;
 use numax_replica::Moment;
 use tokio::sync::watch;
 
+use crate::wal;
+
 /// The state of a database, for operators.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Status {
@@ -27,10 +29,22 @@ pub struct Status {
     pub lag: Duration,
     /// How many of the current values do not fit their column, and are NULL.
     pub misfits: u64,
-    /// The size of the database file, without its write-ahead log.
+    /// The size of the database file and its write-ahead log.
     pub file_bytes: u64,
+    /// The part of `file_bytes` that the write-ahead log takes.
+    pub wal_bytes: u64,
     /// Why the tables cannot be updated. The follower keeps trying.
     pub failure: Option<String>,
+}
+
+impl Status {
+    /// The bytes that count towards the module's storage quota.
+    ///
+    /// Any writes fill the write-ahead log to its normal size, however few rows there are. That part does not count, or a module
+    /// with a small quota could not keep writing.
+    pub fn quota_bytes(&self) -> u64 {
+        self.file_bytes - self.wal_bytes.min(wal::NORMAL_BYTES)
+    }
 }
 
 /// The progress of a rebuild.

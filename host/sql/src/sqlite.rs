@@ -14,6 +14,8 @@ use std::{
 
 use rusqlite::{Connection, OpenFlags, ffi};
 
+use crate::tokenizer;
+
 /// The default file system of SQLite without its clock.
 const VFS: &CStr = c"numax";
 
@@ -48,7 +50,9 @@ pub(crate) fn open(path: &Path, flags: OpenFlags) -> rusqlite::Result<Connection
         let message = "cannot set SQLite's heap limit, because this process has used SQLite before";
         return Err(rusqlite::Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_PERM), Some(message.into())));
     }
-    Connection::open_with_flags_and_vfs(path, flags | OpenFlags::SQLITE_OPEN_NO_MUTEX, VFS)
+    let connection = Connection::open_with_flags_and_vfs(path, flags | OpenFlags::SQLITE_OPEN_NO_MUTEX, VFS)?;
+    tokenizer::register(&connection)?;
+    Ok(connection)
 }
 
 /// Limits SQLite's memory and time on this thread, until it is dropped.
@@ -59,6 +63,7 @@ impl Budget {
     pub(crate) fn new(heap_bytes: i64, must_stop: MustStop) -> Self {
         HEAP_LEFT.set(Some(heap_bytes));
         MUST_STOP.set(Some(must_stop));
+        CLOCK_REQUESTED.set(false);
         Self(())
     }
 
@@ -85,9 +90,9 @@ pub(crate) fn must_stop() -> bool {
     STOPPED.get()
 }
 
-/// Whether a statement on this thread has asked for the current time since the last call.
-pub(crate) fn take_clock_request() -> bool {
-    CLOCK_REQUESTED.take()
+/// Whether a statement on this thread has asked for the current time under the current [`Budget`].
+pub(crate) fn was_clock_requested() -> bool {
+    CLOCK_REQUESTED.get()
 }
 
 fn install_allocator() -> Option<()> {

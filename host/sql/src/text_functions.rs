@@ -1,7 +1,7 @@
-//! Replacements for SQLite's `instr`, `replace` and two-argument `trim`.
+//! Replacements for SQLite's `lower`, `upper`, `instr`, `replace` and two-argument `trim`.
 //!
-//! SQLite cannot interrupt a function call, and its own versions take time in proportion to the product of their arguments'
-//! lengths: minutes for a few megabytes. These take linear time.
+//! SQLite's `lower` and `upper` convert only ASCII. Its versions of the others take time in proportion to the product of their
+//! arguments' lengths: minutes for a few megabytes, and SQLite cannot interrupt a function call. These take linear time.
 
 use std::{borrow::Cow, collections::HashSet};
 
@@ -15,6 +15,10 @@ use crate::query::MAX_BYTES;
 
 pub(crate) fn register(connection: &Connection) -> rusqlite::Result<()> {
     let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_DETERMINISTIC;
+    connection
+        .create_scalar_function("lower", 1, flags, |call| Ok(text(call, 0).map(|it| it.to_lowercase())))?;
+    connection
+        .create_scalar_function("upper", 1, flags, |call| Ok(text(call, 0).map(|it| it.to_uppercase())))?;
     connection.create_scalar_function("instr", 2, flags, |call| Ok(instr(call)))?;
     connection.create_scalar_function("replace", 3, flags, |call| replace(call))?;
     for (name, start, end) in [("trim", true, true), ("ltrim", true, false), ("rtrim", false, true)] {

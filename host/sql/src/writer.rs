@@ -1,6 +1,7 @@
 //! The one connection that writes to a database file.
 
 use std::{
+    collections::HashSet,
     fs::File,
     path::Path,
     sync::{Arc, atomic::Ordering},
@@ -16,6 +17,7 @@ use crate::{
     schema::{self, Statements, quote},
     shared::Shared,
     sqlite,
+    wal::Wal,
 };
 
 const PAGE_BYTES: u64 = 4096;
@@ -29,9 +31,9 @@ const BUILDING: &str = "
     PRAGMA page_size = 4096; PRAGMA auto_vacuum = FULL; PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF;";
 
 /// Commits do not sync. Checkpoints do, or a power cut could leave a file that looks intact and is not.
+/// [`Wal`] runs the checkpoints.
 const FOLLOWING: &str = "
-    PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;
-    PRAGMA wal_autocheckpoint = 4096; PRAGMA journal_size_limit = 16777216;";
+    PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA wal_autocheckpoint = 0;";
 
 /// A table gets new statistics when its rows have doubled or halved, give or take this many.
 const ANALYSIS_SLACK: i64 = 16;
@@ -67,7 +69,9 @@ pub(crate) struct Writer {
     /// The file is new, so [`Writer::write`] gets each row once.
     building: bool,
     max_file_bytes: u64,
-    misfit_logged: bool,
+    /// The tables and columns for which a misfit has been logged.
+    logged_misfits: HashSet<(usize, String)>,
+    pub wal: Wal,
     pub misfits: u64,
     pub file_bytes: u64,
 }
@@ -89,11 +93,11 @@ impl Writer {
     /// Syncs a filled file, and reopens it with a journal.
     pub(crate) fn finish_building(mut self, path: &Path) -> Result<Self, Fault> {
         self.commit()?;
-        let (shared, misfit_logged) = (self.shared.clone(), self.misfit_logged);
+        let (shared, logged_misfits) = (self.shared.clone(), std::mem::take(&mut self.logged_misfits));
         drop(self);
         let synced = File::options().write(true).open(path).and_then(|file| file.sync_all());
         synced.map_err(|error| Fault::Failed(format!("cannot sync {}: {error}", path.display())))?;
-        let mut writer = Self { misfit_logged, ..Self::connect(path, &shared, false)? };
+        let mut writer = Self { logged_misfits, ..Self::connect(path, &shared, false)? };
         writer.load_counts()?;
         Ok(writer)
     }
@@ -134,7 +138,8 @@ impl Writer {
             tables: shared.tables.iter().map(new).collect(),
             building,
             max_file_bytes: u64::MAX,
-            misfit_logged: false,
+            logged_misfits: HashSet::new(),
+            wal: Wal::of(path),
             misfits: 0,
             file_bytes: 0,
         })
@@ -198,12 +203,11 @@ impl Writer {
         state.changed |= row.apply(&state.statements, old.as_ref(), values)?;
 
         let misfits = cells.map(|cells| cells.misfits).unwrap_or_default();
-        if let Some(column) = misfits.first()
-            && !std::mem::replace(&mut self.misfit_logged, true)
+        for column in misfits.iter().filter(|column| self.logged_misfits.insert((index, column.to_string())))
         {
             tracing::warn!(
                 table = %table.name, %column, %key,
-                "a value does not fit its column and reads as NULL; correct the value or the column's type (only the first one is logged)"
+                "a value does not fit its column and reads as NULL; correct the value or the column's type (only the first one of each column is logged)"
             );
         }
         self.count_misfits(index, id, entry, old.is_some(), misfits.len())
@@ -269,6 +273,11 @@ impl Writer {
         self.connection.prepare_cached("COMMIT")?.execute([])?;
         self.file_bytes = self.number("PRAGMA page_count")? * PAGE_BYTES;
         Ok(committed)
+    }
+
+    /// Empties the write-ahead log. This can wait for running queries.
+    pub(crate) fn trim_wal(&mut self) {
+        self.wal.trim(&self.connection, || self.shared.is_stopping());
     }
 }
 

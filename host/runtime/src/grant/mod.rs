@@ -236,7 +236,7 @@ impl ModuleGrant {
     /// Bytes of its SQL tables. They lag behind the rows by a varying time, so a deterministic run does not count them.
     pub(crate) fn table_bytes(&self) -> u64 {
         let tables = self.tables.get().filter(|_| self.deterministic.is_none());
-        tables.map_or(0, |tables| tables.database().status().file_bytes)
+        tables.map_or(0, |tables| tables.database().status().quota_bytes())
     }
 
     pub(crate) fn folder_disks(&self) -> &Arc<FolderDisks> {

@@ -129,7 +129,7 @@ fn two_declarations_run_at_once_and_the_unused_file_is_removed() {
 #[test]
 fn the_file_shrinks_when_rows_are_removed() {
     let node = Node::new();
-    let size = || wait(node.database.caught_up()).map(|()| node.database.status().file_bytes).unwrap();
+    let size = || wait(node.database.caught_up()).map(|()| node.database.status().quota_bytes()).unwrap();
     let empty = size();
     node.set("article:a", "cover", &"x".repeat(1 << 20));
     assert!(size() > empty + 1_000_000);

@@ -8,3 +8,5 @@ mod following;
 mod property;
 mod queries;
 mod recovery;
+mod search;
+mod wal;

@@ -43,6 +43,12 @@ fn bad_statements_are_invalid_and_the_database_keeps_answering() {
         ("SELECT current_timestamp", "cannot call current_timestamp"),
         ("SELECT unixepoch()", "clock"),
         ("SELECT date('n' || 'ow')", "clock"),
+        ("SELECT strftime('%s') FROM articles", "clock"),
+        ("SELECT id FROM articles WHERE date('NOW', '-1 day') IS NULL", "clock"),
+        ("SELECT strftime('%Y', 'now') FROM articles", "clock"),
+        ("SELECT timediff('subsec', title) FROM articles", "clock"),
+        ("SELECT date(coalesce(created, 'now')) FROM articles", "clock"),
+        ("SELECT date(iif(created IS NULL, 'now', created)) FROM articles", "clock"),
         ("SELECT zeroblob(1000000000)", "more than 4 MiB"),
         ("SELECT replace(hex(zeroblob(99999)), '0', hex(zeroblob(99999)))", "more than 4 MiB"),
         ("SELECT json('{')", "malformed JSON"),
@@ -111,6 +117,19 @@ fn parameters_keep_their_types_and_allowed_functions_work() {
         ("trim('xyaxy', 'yx'), ltrim('xax', 'x'), rtrim('xax', 'x'), trim(' a ')", "'a'|'ax'|'xa'|'a'"),
         ("date(86400, 'unixepoch'), '{\"a\":[7]}' ->> '$.a[0]', 'Abc' LIKE 'a%'", "'1970-01-02'|7|1"),
         ("value, row_number() OVER (ORDER BY value) FROM json_each('[5, 4]') ORDER BY 1", "4|1 5|2"),
+        ("lower('ÄЧΣ A'), upper('äßч'), lower(NULL), upper(12)", "'äчς a'|'ÄSSЧ'|null|'12'"),
+        (
+            "floor(-6.25), ceil(6.25), trunc(-6.5), floor(7), floor(' 7 '), ceiling('1.5')",
+            "-7.0|7.0|-6.0|7|7|2.0",
+        ),
+        (
+            "sqrt(6.25), pow(2, 3), mod(-7, 4), log(100), log(2, 8), ln(1), degrees(pi())",
+            "2.5|8.0|-3.0|2.0|3.0|0.0|180.0",
+        ),
+        (
+            "sqrt(-1), ln(0), log(1, 2), mod(1, 0), acos(2), exp('inf'), floor('1x'), sin(NULL)",
+            &["null"; 8].join("|"),
+        ),
         // SQLite's own functions would need minutes for these.
         ("instr(hex(zeroblob(1000000)), hex(zeroblob(500000)) || 'x')", "0"),
         ("trim(printf('%.300000c', 'x'), hex(zeroblob(150000)) || 'x')", "''"),
@@ -174,4 +193,27 @@ fn the_planner_learns_which_index_is_selective() {
     node.add_articles(0..500);
     assert_eq!(show(&query(&node.database, sql, &[]).unwrap()), "");
     assert!(plan().contains("(id=?)"), "{}", plan());
+}
+
+#[test]
+fn a_stored_word_for_the_current_time_is_no_date() {
+    let node = Node::new();
+    for (id, title) in [("a", "2027-02-01"), ("b", "Now"), ("c", "subsec"), ("d", "soon")] {
+        node.set(&format!("article:{id}"), "title", title);
+    }
+    let ids = |condition: &str, parameter: &str| {
+        let sql = format!("SELECT id FROM articles WHERE {condition}");
+        query(&node.database, &sql, &[Value::Text(parameter.into())]).map(|answer| show(&answer))
+    };
+    for (condition, parameter) in [
+        ("date(title) < date(?)", "2030-01-01"),
+        ("datetime(title, 'subsec') < ?", "2030"),
+        ("strftime('%Y', title) = ?", "2027"),
+        ("date(nullif(title, 'now')) < ?", "2030-01-01"),
+        ("id NOT IN ('now', 'x', 'y') AND id <> ? AND unixepoch(title) > 0", "now"),
+    ] {
+        assert_eq!(ids(condition, parameter), Ok("'a'".into()), "{condition}");
+    }
+    let refused = ids("date(title) < date(?)", "now");
+    assert!(matches!(&refused, Err(Error::Invalid(message)) if message.contains("clock")), "{refused:?}");
 }
