@@ -59,7 +59,7 @@ func run(d *database, s statement) (result host.Rows) {
 	defer cancel()
 	var err error
 	bytes := 0
-	result.Columns, err = d.eachRow(ctx, s, func(cells []any) {
+	result.Columns, err = d.eachRow(ctx, s.withSearchTerms(), func(cells []any) {
 		row := make([]host.Value, len(cells))
 		for i, cell := range cells {
 			var size int
@@ -98,6 +98,7 @@ func resultValue(cell any) (value host.Value, size int) {
 	case float64:
 		return host.MakeValueReal(cell), 0
 	case string:
+		cell = strings.ReplaceAll(cell, separator, "")
 		return host.MakeValueText(strings.ToValidUTF8(cell, "\ufffd")), len(cell)
 	case []byte:
 		return host.MakeValueBlob(append([]byte{}, cell...)), len(cell)

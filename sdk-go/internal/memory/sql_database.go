@@ -7,6 +7,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"slices"
 	"strings"
 
 	"numax.dev/sdk/internal/call"
@@ -31,11 +32,45 @@ func openDatabase(driver string) *database {
 	db, err := sql.Open(driver, ":memory:")
 	mustBuild(err)
 	db.SetMaxOpenConns(1) // another connection would have another database
-	return &database{db}
+	d := &database{db}
+	d.useUnicodeCase()
+	return d
+}
+
+// useUnicodeCase replaces lower and upper, which convert only ASCII, if the driver can add functions to a connection.
+func (d *database) useUnicodeCase() {
+	connection, err := d.Conn(context.Background())
+	mustBuild(err)
+	defer connection.Close()
+	mustBuild(connection.Raw(func(raw any) error {
+		driver, canRegister := raw.(interface{ RegisterFunc(string, any, bool) error })
+		if !canRegister {
+			return nil
+		}
+		return cmp.Or(driver.RegisterFunc("lower", onText(strings.ToLower), true), driver.RegisterFunc("upper", onText(strings.ToUpper), true))
+	}))
+}
+
+func onText(convert func(string) string) func(any) any {
+	return func(x any) any {
+		bytes, isBytes := x.([]byte)
+		switch {
+		case !isBytes:
+			return convert(fmt.Sprint(x))
+		case bytes == nil: // NULL
+			return nil
+		}
+		return convert(string(bytes))
+	}
 }
 
 func (d *database) exec(format string, values ...any) {
 	_, err := d.Exec(fmt.Sprintf(format, values...))
+	mustBuild(err)
+}
+
+func (d *database) insert(table string, cells []any) {
+	_, err := d.Exec(fmt.Sprintf("INSERT INTO [%s] VALUES (?%s)", table, strings.Repeat(", ?", len(cells)-1)), cells...)
 	mustBuild(err)
 }
 
@@ -59,8 +94,7 @@ func (d *database) add(table policy.Table, rows [][]any) {
 	}
 	d.exec("CREATE TABLE [%s] (%s, PRIMARY KEY (%s))", name, columns, key)
 	for _, cells := range rows {
-		_, err := d.Exec(fmt.Sprintf("INSERT INTO [%s] VALUES (?%s)", name, strings.Repeat(", ?", len(cells)-1)), cells...)
-		mustBuild(err)
+		d.insert(name, cells)
 	}
 	for number, index := range table.Indexes {
 		d.exec("CREATE INDEX [%s %d] ON [%[1]s] (%[3]s)", name, number, quoted(index))
@@ -71,8 +105,15 @@ func (d *database) add(table policy.Table, rows [][]any) {
 			WHERE typeof(e.key) = 'integer' AND e.atom NOT NULL`, name, column, strings.Join(keys, ", t."))
 	}
 	if len(table.Search) > 0 {
-		d.exec("CREATE VIRTUAL TABLE [%s_search] USING fts5(%s UNINDEXED, %s)", name, strings.Join(keys, " UNINDEXED, "), quoted(table.Search))
-		d.exec("INSERT INTO [%s_search] SELECT %s, %s FROM [%[1]s]", name, key, quoted(table.Search))
+		d.exec("CREATE VIRTUAL TABLE [%s_search] USING fts5(%s UNINDEXED, %s, tokenize = %s)", name, strings.Join(keys, " UNINDEXED, "), quoted(table.Search), tokenizer)
+		for _, cells := range rows {
+			values := slices.Clone(cells[:len(keys)])
+			for _, searched := range table.Search {
+				column := slices.IndexFunc(table.Columns, func(column policy.Column) bool { return column.Name == searched })
+				values = append(values, indexed(cells[len(keys)+column]))
+			}
+			d.insert(name+"_search", values)
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"unicode/utf8"
@@ -69,7 +70,18 @@ func fromField(kind string, writes []*write) any {
 	}
 }
 
+// notFinite stands for NaN and Infinity in an object. It is valid JSON, and fits no column.
+const notFinite = "9e99999"
+
+var stringOrConstant = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|NaN|Infinity`)
+
 func members(table policy.Table, value []byte) (cells []any) {
+	value = stringOrConstant.ReplaceAllFunc(value, func(token []byte) []byte {
+		if token[0] == '"' {
+			return token
+		}
+		return []byte(notFinite)
+	})
 	var object map[string]json.RawMessage
 	if !utf8.Valid(value) || json.Unmarshal(value, &object) != nil {
 		object = nil
@@ -85,6 +97,7 @@ func fromJSON(kind string, raw []byte) any {
 	var text string
 	switch literal := string(bytes.TrimSpace(raw)); {
 	case literal == "" || literal == "null":
+	case kind == "json" && bytes.Contains(raw, []byte(notFinite)):
 	case kind == "json":
 		var compact bytes.Buffer
 		json.Compact(&compact, raw) // it is valid
@@ -100,6 +113,9 @@ func fromJSON(kind string, raw []byte) any {
 	case kind == "integer":
 		if n, err := strconv.ParseInt(literal, 10, 64); err == nil {
 			return n
+		}
+		if n, err := strconv.ParseFloat(literal, 64); err == nil && n == math.Trunc(n) && math.Abs(n) < 1<<63 {
+			return int64(n)
 		}
 	case kind == "real":
 		if n, err := strconv.ParseFloat(literal, 64); err == nil {

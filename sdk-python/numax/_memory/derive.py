@@ -5,38 +5,37 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Iterator
-from typing import Any, NoReturn
+from typing import Any
 
 from numax._memory.declarations import Table
+from numax._memory.search import TOKENIZER, indexed, well_formed
 from numax._node import Memory
 
 
-def _no_constant(name: str) -> NoReturn:
-    raise ValueError(name)
-
-
 def _parsed(content: bytes) -> Any:
-    """The JSON value, or None if it is not valid."""
+    """The JSON value, or None if it is not valid. It can contain NaN and Infinity, which fit no column."""
     try:
-        value = json.loads(content.decode(), parse_constant=_no_constant)
-        json.dumps(value, ensure_ascii=False).encode()  # Half of a surrogate pair is no text.
+        return json.loads(content.decode())
     except (ValueError, RecursionError):
         return None
-    return value
 
 
 def _from_json(value: Any, kind: str) -> Any:
     if value is None:
         return None
     if kind == "json":
-        return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
+        try:
+            return well_formed(json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":")))
+        except ValueError:
+            return None
     if kind == "integer":
-        return int(value) if isinstance(value, int) and -(2**63) <= value < 2**63 else None
+        is_whole = isinstance(value, int) or (isinstance(value, float) and value.is_integer())
+        return int(value) if is_whole and -(2**63) <= value < 2**63 else None
     if kind == "real":
         return number if type(value) in (int, float) and math.isfinite(number := float(str(value))) else None
     if not isinstance(value, str):
         return None
-    return value if kind == "text" else value.encode()
+    return well_formed(value) if kind == "text" else well_formed(value).encode()
 
 
 def _from_field(content: bytes | None, kind: str) -> Any:
@@ -45,7 +44,7 @@ def _from_field(content: bytes | None, kind: str) -> Any:
     if kind in ("integer", "real"):
         return _from_json(_parsed(content), kind)
     try:
-        return None if kind == "json" and _parsed(content) is None else content.decode()
+        return None if kind == "json" and _from_json(_parsed(content), kind) is None else content.decode()
     except UnicodeDecodeError:
         return None
 
@@ -94,5 +93,7 @@ def derive(database: Any, table: Table, node: Memory) -> None:
         )
     if table.search:
         unindexed = ", ".join(f"{column} UNINDEXED" for column in key)
-        database.execute(f'CREATE VIRTUAL TABLE "{name}_search" USING fts5({unindexed}, {_quoted(table.search)})')
-        database.execute(f'INSERT INTO "{name}_search" SELECT {_quoted(key + table.search)} FROM "{name}"')
+        database.execute(f'CREATE VIRTUAL TABLE "{name}_search" USING fts5({unindexed}, {_quoted(table.search)}, tokenize = {TOKENIZER})')
+        database.create_function("_indexed", 1, indexed)
+        texts = ", ".join(f'_indexed("{column}")' for column in table.search)
+        database.execute(f'INSERT INTO "{name}_search" SELECT {_quoted(key)}, {texts} FROM "{name}"')

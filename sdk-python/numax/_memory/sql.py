@@ -11,6 +11,7 @@ from numax._limits import case, refuse, size
 from numax._memory import access
 from numax._memory.declarations import Table, policy_tables
 from numax._memory.derive import derive
+from numax._memory.search import with_search_terms, without_separators
 from numax._memory.statement import NO_SELECT, check_program, checked_statement
 from numax._node import Memory
 
@@ -30,6 +31,10 @@ def _tables(node: Memory) -> list[Table]:
 
 def _has_uncommitted_writes(table: Table, node: Memory) -> bool:
     return node.calls > 0 and any(table.id_of(write.family, write.key) is not None for write in node.log[node.committed :])
+
+
+def _as_text(x: object) -> str:
+    return x.decode(errors="replace") if isinstance(x, bytes) else str(x)
 
 
 def _result(cursor: Any) -> SimpleNamespace:
@@ -70,11 +75,14 @@ def _run(statement: str, parameters: list[Any], is_live: bool) -> SimpleNamespac
         database.execute("PRAGMA query_only = ON")
         database.set_progress_handler(lambda: 1, MAX_STEPS)
         database.setlimit(sqlite3.SQLITE_LIMIT_LENGTH, MAX_BYTES)
-        database.text_factory = lambda content: content.decode(errors="replace")
+        database.text_factory = without_separators
+        # SQLite's own functions convert only ASCII.
+        database.create_function("lower", 1, lambda x: None if x is None else _as_text(x).lower(), deterministic=True)
+        database.create_function("upper", 1, lambda x: None if x is None else _as_text(x).upper(), deterministic=True)
         values = [getattr(cell, "value", None) for cell in parameters]
         try:
             check_program(checked, database.execute(f"EXPLAIN {checked}", values).fetchall())
-            return SimpleNamespace() if is_live else _result(database.execute(checked, values))
+            return SimpleNamespace() if is_live else _result(database.execute(*with_search_terms(checked, values)))
         except sqlite3.Error as error:
             message = str(error)
     _refuse_failed(message, stale)

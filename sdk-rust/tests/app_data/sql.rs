@@ -167,3 +167,18 @@ fn the_test_nodes_of_rust_and_go_allow_the_functions_of_the_host() {
         host
     );
 }
+
+#[test]
+fn the_test_node_has_the_math_functions_and_the_json_reader_of_the_host() {
+    let host = [
+        include_str!("../../../host/sql/src/json.rs"),
+        include_str!("../../../host/sql/src/math_functions.rs"),
+    ];
+    let copies = [
+        include_str!("../../src/memory/sql/json.rs"),
+        include_str!("../../src/memory/sql/math_functions.rs"),
+    ];
+    assert!(host == copies, "copy these files from host/sql/src");
+    numax::test::tables(POLICY);
+    assert_eq!(all::<(f64, f64)>("SELECT floor(6.25), sqrt(6.25)"), [(6.0, 2.5)]);
+}

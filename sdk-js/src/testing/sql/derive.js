@@ -1,5 +1,7 @@
 // Makes the statements that create a table and fill it from a node's values. SQLite reads the JSON, so large integers stay exact.
 
+import { TOKENIZER } from './search.js';
+
 /** @import { Memory } from '../../node.js' */
 /** @import { Table } from './declarations.js' */
 /** @typedef {{ statement: string, runs: unknown[][] }} Step A statement, and its parameters for each time that it runs. */
@@ -15,9 +17,8 @@ function utf8(bytes) {
   }
 }
 
-/** @param {Uint8Array | undefined} bytes */
-function jsonText(bytes) {
-  const text = utf8(bytes);
+/** @param {string | null} text */
+function validJson(text) {
   try {
     return JSON.parse(text ?? '') === null ? null : text;
   } catch {
@@ -25,12 +26,26 @@ function jsonText(bytes) {
   }
 }
 
+/** Stands for `NaN` and `Infinity` in an object. It is valid JSON, and fits no column. */
+const NOT_FINITE = '9e99999';
+
+/** @param {string} string a JSON string, in which half a surrogate pair becomes U+FFFD */
+const wellFormed = (string) => string.replace(/\\ud[89ab]..\\ud[c-f]..|(\\ud[89a-f]..)|\\./gi, (escape, half) => (half ? '\\ufffd' : escape));
+
+/** @param {Uint8Array | undefined} bytes */
+const jsonText = (bytes) => validJson(utf8(bytes));
+
+/** @param {Uint8Array | undefined} bytes */
+function objectText(bytes) {
+  return validJson((utf8(bytes) ?? '').replace(/"(?:[^"\\]|\\.)*"|NaN|Infinity/g, (token) => (token[0] === '"' ? wellFormed(token) : NOT_FINITE)));
+}
+
 /** For each column type, the expression that reads it at a path of a JSON text. @type {Record<string, (json: string, path: string) => string>} */
 const FROM_JSON = {
   text: (json, path) => `iif(json_type(${json}, ${path}) = 'text', ${json} ->> ${path}, NULL)`,
-  integer: (json, path) => `iif(typeof(${json} ->> ${path}) = 'integer', ${json} ->> ${path}, NULL)`,
-  real: (json, path) => `iif(json_type(${json}, ${path}) IN ('integer', 'real'), ${json} ->> ${path}, NULL)`,
-  json: (json, path) => `nullif(${json} -> ${path}, 'null')`,
+  integer: (json, path) => `iif(${json} ->> ${path} = CAST(${json} ->> ${path} AS INTEGER) + 0, CAST(${json} ->> ${path} AS INTEGER), NULL)`,
+  real: (json, path) => `iif(json_type(${json}, ${path}) IN ('integer', 'real') AND abs(${json} ->> ${path} + 0.0) < ${NOT_FINITE}, ${json} ->> ${path}, NULL)`,
+  json: (json, path) => `iif(instr(${json} -> ${path}, '${NOT_FINITE}'), NULL, nullif(${json} -> ${path}, 'null'))`,
   blob: (json, path) => `CAST(${FROM_JSON.text(json, path)} AS BLOB)`,
 };
 
@@ -57,7 +72,7 @@ function rowsOf({ source, family, columns }, node, key) {
   /** @param {string} entry */
   const read = (entry) => node.read(family, key, entry);
   /** @param {string} entry */
-  const object = (entry) => (columns.length > 0 ? [jsonText(read(entry))] : []);
+  const object = (entry) => (columns.length > 0 ? [objectText(read(entry))] : []);
   if (source === 'sets') return entries.map((element) => [element]);
   if (source === 'fields') return entries.map((field) => [field, ...object(field)]);
   if (source === 'registers') return [object('')];
@@ -109,8 +124,8 @@ export function derive(table, node) {
   }
   if (search.length > 0) {
     after.push(
-      `CREATE VIRTUAL TABLE "${name}_search" USING fts5(${key.map((column) => `${column} UNINDEXED`).join(', ')}, ${quoted(search)})`,
-      `INSERT INTO "${name}_search" SELECT ${quoted([...key, ...search])} FROM "${name}"`,
+      `CREATE VIRTUAL TABLE "${name}_search" USING fts5(${key.map((column) => `${column} UNINDEXED`).join(', ')}, ${quoted(search)}, tokenize = ${TOKENIZER})`,
+      `INSERT INTO "${name}_search" SELECT ${quoted(key)}, ${search.map((column) => `_indexed("${column}")`).join(', ')} FROM "${name}"`,
     );
   }
   return [

@@ -9,6 +9,7 @@ import { pathToFileURL } from 'node:url';
  * An in-memory database. In parameters and rows, an integer is a BigInt and a real is a number.
  * @typedef {object} Database
  * @property {(statement: string) => { columns: string[], run: (parameters: unknown[]) => Iterable<unknown[]> }} prepare
+ * @property {(name: string, convert: (x: unknown) => unknown) => void} define adds a function with one argument
  * @property {(bytes: number) => void} [limitLength] of the values that a query computes
  * @property {() => void} close
  */
@@ -31,6 +32,7 @@ function openBuiltIn({ DatabaseSync }) {
       const columns = statement.columns().map((/** @type {{ name: string }} */ { name }) => name);
       return { columns, run: (parameters) => statement.iterate(...parameters.map(withMemory)) };
     },
+    define: (name, convert) => database.function(name, { deterministic: true, useBigIntArguments: true }, convert),
     close: () => database.close(),
   };
 }
@@ -68,6 +70,7 @@ function openWasm({ oo1, capi }) {
         },
       };
     },
+    define: (name, convert) => database.createFunction(name, (/** @type {unknown} */ _, /** @type {unknown} */ x) => convert(x), { deterministic: true }),
     limitLength: (bytes) => capi.sqlite3_limit(database, capi.SQLITE_LIMIT_LENGTH, bytes),
     close: () => database.close(),
   };

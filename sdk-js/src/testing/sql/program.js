@@ -4,6 +4,8 @@
 export const FUNCTIONS = `
   abs char coalesce concat concat_ws format glob hex if ifnull iif instr length like likelihood likely lower ltrim max min
   nullif octet_length printf quote replace round rtrim sign substr substring trim typeof unicode unlikely upper zeroblob
+  acos acosh asin asinh atan atan2 atanh ceil ceiling cos cosh degrees exp floor ln log log10 log2 mod pi pow power radians
+  sin sinh sqrt tan tanh trunc
   avg count group_concat string_agg sum total
   cume_dist dense_rank first_value lag last_value lead nth_value ntile percent_rank rank row_number
   date datetime julianday strftime time timediff unixepoch

@@ -1,19 +1,45 @@
 //! Creates and fills the tables. Declared names are plain identifiers, so brackets are enough to quote them.
 
-use super::{MAX_BYTES, Table, rows};
+use super::{MAX_BYTES, Table, math_functions, rows, search};
 use crate::memory::node::Node;
 use rusqlite::config::DbConfig;
+use rusqlite::functions::FunctionFlags;
 use rusqlite::limits::Limit;
+use rusqlite::types::ValueRef;
 use rusqlite::{Connection, Result, params_from_iter};
 
 pub(super) fn build(tables: &[Table], node: &Node) -> Result<Connection> {
     let database = Connection::open_in_memory()?;
+    math_functions::register(&database)?;
+    // SQLite's own `lower` and `upper` convert only ASCII.
+    define(&database, "lower", str::to_lowercase)?;
+    define(&database, "upper", str::to_uppercase)?;
+    define(&database, "_indexed", search::indexed)?;
     database.execute_batch("BEGIN")?;
     tables.iter().try_for_each(|table| add(&database, table, node))?;
     database.execute_batch("COMMIT")?;
     database.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DML, false)?;
     database.set_limit(Limit::SQLITE_LIMIT_LENGTH, MAX_BYTES as i32)?;
     Ok(database)
+}
+
+/// Adds a function that converts a text.
+fn define(database: &Connection, name: &str, convert: fn(&str) -> String) -> Result<()> {
+    database.create_scalar_function(
+        name,
+        1,
+        FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_DETERMINISTIC,
+        move |call| {
+            Ok(match call.get_raw(0) {
+                ValueRef::Null => None,
+                ValueRef::Integer(number) => Some(number.to_string()),
+                ValueRef::Real(number) => Some(convert(&format!("{number:?}"))),
+                ValueRef::Text(bytes) | ValueRef::Blob(bytes) => {
+                    Some(convert(&String::from_utf8_lossy(bytes)))
+                }
+            })
+        },
+    )
 }
 
 pub(super) fn remove(database: &Connection, table: &Table) -> Result<()> {
@@ -57,9 +83,10 @@ fn add(database: &Connection, table: &Table, node: &Node) -> Result<()> {
     }
     if !table.search.is_empty() {
         let (unindexed, indexed) = (key.replace(',', " UNINDEXED,"), list(&table.search));
+        let (tokenizer, texts) = (search::TOKENIZER, table.search.join("]), _indexed(["));
         database.execute_batch(&format!(
-            "CREATE VIRTUAL TABLE [{name}_search] USING fts5({unindexed} UNINDEXED, {indexed});
-             INSERT INTO [{name}_search] SELECT {key}, {indexed} FROM [{name}]"
+            "CREATE VIRTUAL TABLE [{name}_search] USING fts5({unindexed} UNINDEXED, {indexed}, tokenize = {tokenizer});
+             INSERT INTO [{name}_search] SELECT {key}, _indexed([{texts}]) FROM [{name}]"
         ))?;
     }
     Ok(())

@@ -2,7 +2,10 @@
 
 mod database;
 mod guard;
+mod json;
+mod math_functions;
 mod rows;
+mod search;
 mod tables;
 
 use super::limits::require;
@@ -49,7 +52,8 @@ pub fn query(statement: &str, parameters: &[Value]) -> Result<Rows> {
             format!("the query reads the table {}, to which this turn has uncommitted writes", table.name);
         require(database.prepare(statement).is_ok(), why + "; commit first")?;
     }
-    run(database, statement, parameters)
+    let (statement, parameters) = search::with_search_terms(statement, parameters);
+    run(database, &statement, &parameters)
 }
 
 pub fn follow(statement: &str, parameters: &[Value]) -> Result {
@@ -100,7 +104,7 @@ fn value(cell: ValueRef<'_>) -> Value {
         ValueRef::Null => Value::Null,
         ValueRef::Integer(number) => Value::Integer(number),
         ValueRef::Real(number) => Value::Real(number),
-        ValueRef::Text(text) => Value::Text(String::from_utf8_lossy(text).into()),
+        ValueRef::Text(text) => Value::Text(String::from_utf8_lossy(text).replace(search::SEPARATOR, "")),
         ValueRef::Blob(bytes) => Value::Blob(bytes.into()),
     }
 }

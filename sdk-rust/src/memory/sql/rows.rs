@@ -1,10 +1,9 @@
 //! Derives the rows of a table from a node's values, by the host's rules for each column type.
 
+use super::json;
 use super::tables::Table;
 use crate::memory::node::Node;
 use rusqlite::types::Value;
-use serde_json::value::RawValue;
-use std::collections::BTreeMap;
 
 /// The built-in columns, followed by the declared ones.
 pub(super) fn of(table: &Table, node: &Node) -> Vec<Vec<Value>> {
@@ -36,46 +35,30 @@ pub(super) fn of(table: &Table, node: &Node) -> Vec<Vec<Value>> {
 
 fn from_bytes(ty: &str, bytes: Option<&[u8]>) -> Value {
     let Some(bytes) = bytes else { return Value::Null };
-    let json = serde_json::from_slice::<&RawValue>(bytes).map_or("null", RawValue::get);
+    let json = json::valid(bytes).unwrap_or("null");
     match ty {
         "blob" => Value::Blob(bytes.into()),
-        "json" if json == "null" => Value::Null,
+        "json" if json == "null" || json::is_too_deep(json) => Value::Null,
         "text" | "json" => String::from_utf8(bytes.into()).map_or(Value::Null, Value::Text),
         _ => from_json(ty, json).unwrap_or(Value::Null),
     }
 }
 
 fn members(table: &Table, bytes: Option<&[u8]>) -> Vec<Value> {
-    let object: BTreeMap<String, &RawValue> =
-        serde_json::from_slice(bytes.unwrap_or_default()).unwrap_or_default();
-    let cell = |(name, ty): &(String, &str)| from_json(ty, object.get(name)?.get());
+    let object = bytes.and_then(json::members).unwrap_or_default();
+    let cell = |(name, ty): &(String, &str)| from_json(ty, json::valid(object.get(name)?)?);
     table.columns.iter().map(|column| cell(column).unwrap_or(Value::Null)).collect()
 }
 
 fn from_json(ty: &str, json: &str) -> Option<Value> {
-    let string = serde_json::from_str::<String>(json).ok();
+    let string = json::string(json);
     match (ty, json) {
         (_, "null") => None,
-        ("json", _) => Some(Value::Text(without_spaces(json))),
+        ("json", _) => (!json::is_too_deep(json)).then(|| Value::Text(json::compact(json))),
         ("text", _) => string.map(Value::Text),
         ("blob", _) => string.map(|text| Value::Blob(text.into())),
         ("integer", "true" | "false") => Some(Value::Integer((json == "true").into())),
-        ("integer", _) => json.parse().ok().map(Value::Integer),
+        ("integer", _) => json::integer(json).map(Value::Integer),
         _ => json.parse::<f64>().ok().filter(|number| number.is_finite()).map(Value::Real),
     }
-}
-
-/// Valid JSON without the white space between its tokens.
-fn without_spaces(json: &str) -> String {
-    let (mut compact, mut characters, mut is_quoted) = (String::new(), json.chars(), false);
-    while let Some(character) = characters.next() {
-        is_quoted ^= character == '"';
-        if is_quoted || !character.is_whitespace() {
-            compact.push(character);
-        }
-        if character == '\\' {
-            compact.extend(characters.next());
-        }
-    }
-    compact
 }
