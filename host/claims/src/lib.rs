@@ -24,8 +24,6 @@ mod routes;
 pub mod rows;
 mod store;
 
-/// The hash function of the protocol. The notes of an undo use it too.
-pub use blake3;
 pub use config::{Config, Planted, SEAT_FILE, Seat, TIMEOUT_MS, VoterList};
 pub use conflicts::Conflicts;
 pub use event::{Effect, Event, Outcome, Request};

@@ -15,7 +15,6 @@
 use std::collections::BTreeMap;
 
 use bytes::{Buf, Bytes};
-use numax_claims::blake3;
 use numax_crdt::{Dot, Key, Kind, NodeId, Origin, Range, VersionVector, Write};
 use numax_replica::{Draft, DraftError};
 
