@@ -3495,10 +3495,28 @@ components:
           description: The number of those with a 5xx status.
           default: 0
           minimum: 0
+        handler_calls:
+          type: integer
+          format: int64
+          description: The number of calls of its timers and event handlers.
+          default: 0
+          minimum: 0
+        handler_failures:
+          type: integer
+          format: int64
+          description: The number of those that returned an error or trapped.
+          default: 0
+          minimum: 0
         responses:
           type: integer
           format: int64
           description: The number of HTTP responses.
+          default: 0
+          minimum: 0
+        timers:
+          type: integer
+          format: int64
+          description: The number of timers that it has registered.
           default: 0
           minimum: 0
     Trouble:

@@ -69,6 +69,12 @@ pub struct Traffic {
     pub errors: u64,
     /// The number of calls that the policy denied.
     pub denials: u64,
+    /// The number of calls of its timers and event handlers.
+    pub handler_calls: u64,
+    /// The number of those that returned an error or trapped.
+    pub handler_failures: u64,
+    /// The number of timers that it has registered.
+    pub timers: u64,
 }
 
 #[cfg(test)]

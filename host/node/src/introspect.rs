@@ -198,6 +198,7 @@ impl RuntimeIntrospection for Modules {
                 let trouble = trouble.strip_prefix(&format!("{name}: ")).unwrap_or(trouble);
                 troubles.push(Trouble { what: format!("{name} has failed: {trouble}"), next });
             }
+            troubles.extend(status.handler_troubles());
         }
         for name in modules.keys() {
             troubles.extend(self.tables(name).and_then(|tables| tables.database.failure).map(|why| {

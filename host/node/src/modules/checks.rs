@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use numax_introspect::{Check, Problem, Traffic};
+use numax_introspect::{Check, Problem, Traffic, Trouble};
 use numax_runtime::Module;
 
 use super::{Modules, Status};
@@ -38,6 +38,19 @@ impl Status {
             responses: grant.version_responses(),
             errors: grant.version_errors(),
             denials: grant.version_denials(),
+            handler_calls: grant.version_handler_calls(),
+            handler_failures: grant.version_handler_failures(),
+            timers: grant.version_timers(),
+        })
+    }
+
+    /// The timers and event handlers of the running version that keep failing.
+    pub(crate) fn handler_troubles(&self) -> impl Iterator<Item = Trouble> {
+        self.module.iter().flat_map(|module| {
+            module.grant().failing_handlers().into_iter().map(|(handler, times)| Trouble {
+                what: format!("the {handler} of {} has failed {times} times in a row", module.name()),
+                next: "`numax logs` has the reasons".to_owned(),
+            })
         })
     }
 }

@@ -1,16 +1,35 @@
 //! What one version of a module has done since it took traffic. A deployment compares these counts between versions.
 
 use super::ModuleGrant;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Failed calls in a row from which a handler counts as failing. One or two can be chance.
+const FAILING: u64 = 3;
+
+#[derive(Debug, Default)]
+struct Handlers {
+    timers: u64,
+    calls: u64,
+    failures: u64,
+    /// By the name of the handler, and that of its timer.
+    failures_in_a_row: BTreeMap<(&'static str, Option<String>), u64>,
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Traffic {
     responses: AtomicU64,
     errors: AtomicU64,
     denials: AtomicU64,
+    handlers: Mutex<Handlers>,
 }
 
 impl Traffic {
+    fn handlers(&self) -> MutexGuard<'_, Handlers> {
+        self.handlers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(super) fn count_response(&self, status: u16) {
         self.responses.fetch_add(1, Relaxed);
         if status >= 500 {
@@ -37,6 +56,53 @@ impl ModuleGrant {
     /// The calls of this version that the policy denied.
     pub fn version_denials(&self) -> u64 {
         self.traffic.denials.load(Relaxed)
+    }
+
+    /// The calls of this version's timers and event handlers.
+    pub fn version_handler_calls(&self) -> u64 {
+        self.traffic.handlers().calls
+    }
+
+    /// Those of them that returned an error or trapped.
+    pub fn version_handler_failures(&self) -> u64 {
+        self.traffic.handlers().failures
+    }
+
+    /// The timers that this version has registered.
+    pub fn version_timers(&self) -> u64 {
+        self.traffic.handlers().timers
+    }
+
+    /// Describes each handler whose last calls have all failed, and gives the number of those calls.
+    pub fn failing_handlers(&self) -> Vec<(String, u64)> {
+        let handlers = self.traffic.handlers();
+        let failing = handlers.failures_in_a_row.iter().filter(|(_, times)| **times >= FAILING);
+        Vec::from_iter(failing.map(|((handler, timer), times)| match timer {
+            Some(timer) => (format!("timer {timer:?}"), *times),
+            None => (format!("{handler} handler"), *times),
+        }))
+    }
+
+    /// Records the timers of a new instance. Timers that it no longer has are no longer failing.
+    pub(crate) fn set_timers(&self, names: &[&str]) {
+        let mut handlers = self.traffic.handlers();
+        handlers.timers = names.len() as u64;
+        handlers
+            .failures_in_a_row
+            .retain(|(_, timer), _| timer.as_deref().is_none_or(|it| names.contains(&it)));
+    }
+
+    pub(crate) fn count_handler_call(&self, handler: &'static str, timer: Option<&str>, has_failed: bool) {
+        let mut handlers = self.traffic.handlers();
+        handlers.calls += 1;
+        if has_failed {
+            handlers.failures += 1;
+            *handlers.failures_in_a_row.entry((handler, timer.map(str::to_owned))).or_default() += 1;
+        } else {
+            handlers
+                .failures_in_a_row
+                .retain(|(name, its_timer), _| (*name, its_timer.as_deref()) != (handler, timer));
+        }
     }
 
     /// Forgets the denials of `init`. They happen once, so they say nothing about how the version handles requests.

@@ -182,37 +182,47 @@ impl Instance {
         }
     }
 
-    pub(super) async fn on_tick(&mut self, name: &str, now: SystemTime) -> Result<(), RunError> {
+    /// Counts the result of `on_tick`, `on_message`, `on_peer` or `on_change`. Each gives false if the handler returned an error.
+    pub(super) fn count_call(
+        &self,
+        handler: &'static str,
+        timer: Option<&str>,
+        result: &Result<bool, RunError>,
+    ) {
+        self.module.grant().count_handler_call(handler, timer, !matches!(result, Ok(true)));
+    }
+
+    pub(super) async fn on_tick(&mut self, name: &str, now: SystemTime) -> Result<bool, RunError> {
         let now = now.duration_since(UNIX_EPOCH).unwrap_or_default();
         let now = u64::try_from(now.as_millis()).unwrap_or(u64::MAX);
         if let Some(old) = &self.prerelease {
-            return handler!(self, |store| old.on_tick(&mut *store, name, now)).map(drop);
+            return handler!(self, |store| old.on_tick(&mut *store, name, now)).map(|done| done.is_ok());
         }
-        let Some(tick) = &self.tick else { return Ok(()) };
+        let Some(tick) = &self.tick else { return Ok(true) };
         let done =
             handler!(self, |store| tick.numax_runtime_tick_handler().call_on_tick(&mut *store, name, now))?;
         self.report_error("on-tick", &done);
-        Ok(())
+        Ok(done.is_ok())
     }
 
     pub(super) async fn on_message(
         &mut self,
         Message { node, topic, payload, .. }: Message,
-    ) -> Result<(), RunError> {
-        let Some(export) = &self.message else { return Ok(()) };
+    ) -> Result<bool, RunError> {
+        let Some(export) = &self.message else { return Ok(true) };
         let message = messaging::Message { topic, payload: payload.into(), node: node.to_string() };
         let export = export.numax_runtime_message_handler();
         let done = handler!(self, |store| export.call_on_message(&mut *store, &message))?;
         self.report_error("on-message", &done);
-        Ok(())
+        Ok(done.is_ok())
     }
 
-    pub(super) async fn on_peer(&mut self, peer: Peer) -> Result<(), RunError> {
-        let Some(export) = &self.peer else { return Ok(()) };
+    pub(super) async fn on_peer(&mut self, peer: Peer) -> Result<bool, RunError> {
+        let Some(export) = &self.peer else { return Ok(true) };
         let export = export.numax_runtime_peer_handler();
         let done = handler!(self, |store| export.call_on_peer(&mut *store, &peer))?;
         self.report_error("on-peer", &done);
-        Ok(())
+        Ok(done.is_ok())
     }
 
     /// Tells of changes; false when the handler answered with an error.

@@ -162,6 +162,7 @@ impl Reactive {
         let peers = sees_peers.then(|| PeerChanges::new(backend.bus().members()));
         let wanted = instance.init().await?;
         let timers = if kind.tick { wanted.timers.as_slice() } else { &[] };
+        module.grant().set_timers(&Vec::from_iter(timers.iter().map(|timer| timer.name.as_str())));
         let mut candidacy = None;
         if timers.iter().any(|timer| timer.one_node) {
             let node = backend.node_id().await.map_err(RunError::Unavailable)?;
@@ -309,7 +310,9 @@ impl Reactive {
                 if let Some(timer) = schedule.begin(index)
                     && (!timer.one_node || candidacy.as_ref().is_some_and(|own| own.wins(&timer.name)))
                 {
-                    instance.on_tick(&timer.name, self.now().1).await?;
+                    let result = instance.on_tick(&timer.name, self.now().1).await;
+                    instance.count_call("tick", Some(&timer.name), &result);
+                    result?;
                 }
                 schedule.done(index, self.now());
             }
@@ -328,9 +331,15 @@ impl Reactive {
                         tracing::warn!(module = module.name(), dropped, "it is too slow for its messages");
                     }
                 }
-                instance.on_message(message).await?;
+                let result = instance.on_message(message).await;
+                instance.count_call("message", None, &result);
+                result?;
             }
-            Event::Peer(peer) => instance.on_peer(peer.into()).await?,
+            Event::Peer(peer) => {
+                let result = instance.on_peer(peer.into()).await;
+                instance.count_call("peer", None, &result);
+                result?;
+            }
         }
         Ok(())
     }
@@ -350,6 +359,7 @@ impl Reactive {
         let refusals = || TRANSIENT.map(|quota| grant.times_exceeded(quota));
         let before = refusals();
         let result = instance.on_change(self.delivery.next()).await;
+        instance.count_call("change", None, &result);
         let outcome = match &result {
             Ok(true) => Outcome::Handled,
             // Memory that may never be there would keep the handler from all other changes.

@@ -49,7 +49,27 @@ async fn a_message_leaves_with_its_turn_or_not_at_all_and_reaches_who_subscribed
     let left: Vec<_> = std::iter::from_fn(|| outgoing.try_recv().ok()).map(|message| message.topic).collect();
     assert_eq!(left, ["other", "news.b.c"]);
     assert_eq!(loaded.grant().counters().handler_failures, 2, "one error and one trap");
+    assert_eq!(loaded.grant().version_handler_failures(), 2);
     assert_eq!(Vec::from_iter(loaded.grant().traps().filter(|(_, count)| *count > 0)), [("guest", 1)]);
+}
+
+#[tokio::test]
+async fn a_handler_is_failing_from_its_third_failure_until_it_succeeds() {
+    let mut node = Node::new();
+    let loaded = module("events-failing", true, None);
+    let module = start(&node, loaded.clone()).await.unwrap();
+    (0..3).for_each(|_| order(&node, "fail", "news.a"));
+    soon("three failures", async {
+        while loaded.grant().failing_handlers() != [("message handler".to_owned(), 3)] {
+            tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+        }
+    })
+    .await;
+    order(&node, "publish", "news.b");
+    let published = format!("news.b hello {}", node.replica.node());
+    counted(&mut node, &published, 1).await;
+    soon("the end", module.shutdown()).await;
+    assert_eq!(loaded.grant().failing_handlers(), []);
 }
 
 #[tokio::test]

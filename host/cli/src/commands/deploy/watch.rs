@@ -35,16 +35,21 @@ impl Watch {
     /// Says what has risen, if the new version must be rolled back.
     pub(super) fn alarm(&self) -> Option<String> {
         let (old, new) = (self.old, sum(self.new.values().copied()));
-        let has_risen = |count: fn(Traffic) -> u64| {
-            let expected = (2 * u128::from(count(old))).saturating_mul(new.responses.max(1).into());
-            u128::from(count(new)) >= (expected / u128::from(old.responses.max(1))).saturating_add(MARGIN)
+        let has_risen = |count: fn(Traffic) -> u64, total: fn(Traffic) -> u64| {
+            let expected = (2 * u128::from(count(old))).saturating_mul(total(new).max(1).into());
+            u128::from(count(new)) >= (expected / u128::from(total(old).max(1))).saturating_add(MARGIN)
         };
         let advice = match self.seconds {
             Some(0) => return None,
-            _ if has_risen(|traffic| traffic.denials) => {
+            _ if has_risen(|traffic| traffic.denials, |traffic| traffic.responses) => {
                 "denials rose; `numax logs` names the missing grants"
             }
-            _ if has_risen(|traffic| traffic.errors) => "5xx responses rose; `numax logs` has the reasons",
+            _ if has_risen(|traffic| traffic.errors, |traffic| traffic.responses) => {
+                "5xx responses rose; `numax logs` has the reasons"
+            }
+            _ if has_risen(|traffic| traffic.handler_failures, |traffic| traffic.handler_calls) => {
+                "failures of timers and event handlers rose; `numax logs` has the reasons"
+            }
             _ => return None,
         };
         Some(format!(
@@ -57,7 +62,8 @@ impl Watch {
     /// Whether the watch has ended. Its time runs from the first call, which comes when all nodes have switched.
     pub(super) fn is_over(&mut self) -> bool {
         let new = sum(self.new.values().copied());
-        let has_traffic = self.old.responses > 0 || new.responses > 0;
+        let has_traffic =
+            new.timers > 0 || [self.old, new].iter().any(|it| it.responses > 0 || it.handler_calls > 0);
         let seconds = self.seconds.unwrap_or(if has_traffic { DEFAULT_SECONDS } else { 0 });
         if seconds == 0 {
             return true;
@@ -79,13 +85,23 @@ fn sum(all: impl Iterator<Item = Traffic>) -> Traffic {
         responses: sum.responses.saturating_add(one.responses),
         errors: sum.errors.saturating_add(one.errors),
         denials: sum.denials.saturating_add(one.denials),
+        handler_calls: sum.handler_calls.saturating_add(one.handler_calls),
+        handler_failures: sum.handler_failures.saturating_add(one.handler_failures),
+        timers: sum.timers.saturating_add(one.timers),
     })
 }
 
-fn describe(Traffic { responses, errors, denials }: Traffic) -> String {
+fn describe(Traffic { responses, errors, denials, handler_calls, handler_failures, .. }: Traffic) -> String {
     let (responses, denials) =
         (counted(responses, "response", "responses"), counted(denials, "denial", "denials"));
-    format!("{responses}, {errors} with 5xx, and {denials}")
+    let requests = format!("{responses}, {errors} with 5xx, and {denials}");
+    match handler_calls {
+        0 => requests,
+        calls => format!(
+            "{requests};\n    {handler_failures} of {} failed",
+            counted(calls, "handler call", "handler calls")
+        ),
+    }
 }
 
 #[cfg(test)]
@@ -94,7 +110,12 @@ mod tests {
 
     #[test]
     fn the_alarm_needs_three_failures_beyond_twice_the_old_rate() {
-        let traffic = |[responses, errors, denials]: [u64; 3]| Traffic { responses, errors, denials };
+        let traffic = |[responses, errors, denials]: [u64; 3]| Traffic {
+            responses,
+            errors,
+            denials,
+            ..Traffic::default()
+        };
         for (old, new, expected) in [
             ([0, 0, 0], [2, 2, 2], None),
             ([0, 0, 0], [0, 0, 3], Some("denials")),
@@ -113,6 +134,22 @@ mod tests {
             );
             watch.seconds = Some(0);
             assert_eq!(watch.alarm(), None);
+        }
+    }
+
+    #[test]
+    fn failed_handlers_are_compared_by_their_calls() {
+        let traffic = |[handler_calls, handler_failures]: [u64; 2]| Traffic {
+            handler_calls,
+            handler_failures,
+            ..Traffic::default()
+        };
+        for (old, new, is_alarm) in
+            [([9, 0], [2, 2], false), ([9, 0], [3, 3], true), ([100, 50], [9, 9], false)]
+        {
+            let mut watch = Watch::new(None, [traffic(old)].into_iter());
+            watch.record("a", traffic(new));
+            assert_eq!((watch.alarm().is_some(), watch.is_over()), (is_alarm, false), "{old:?} {new:?}");
         }
     }
 }
