@@ -25,7 +25,7 @@ type Metadata struct {
 	Size int64
 	// ContentType is the media type, such as image/png.
 	ContentType string
-	// ETag identifies the content. The header ETag has this text in quotes.
+	// ETag identifies the content and its type. The header ETag has this text in quotes.
 	ETag string
 }
 

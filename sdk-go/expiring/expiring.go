@@ -12,6 +12,12 @@ import (
 	"numax.dev/sdk/internal/call"
 )
 
+// Key names an expiring value for live.Recheck. It cannot be watched or followed.
+type Key string
+
+// Pattern is that of numax.Named.
+func (k Key) Pattern() (family, keys string) { return "expiring", string(k) }
+
 // Get is the value; nil if there is none, or if it has expired.
 func Get(key string) (numax.Value, error) {
 	value, err := host.Get(key)
@@ -30,13 +36,13 @@ func Set(key string, value any, ttl time.Duration) error {
 // Remove removes the key's value and resets its counters.
 func Remove(key string) error { return host.Remove(key) }
 
-// Increment adds to the counter of the current window, and returns the window's total as this node knows it. Windows are aligned
-// to the Unix epoch. Each window length has its own counter.
+// Increment adds to the counter of the current window, and returns the window's total on this node, with other open turns.
+// Windows are aligned to the Unix epoch. Each window length has its own counter.
 func Increment(key string, by uint64, window time.Duration) (uint64, error) {
 	return host.Increment(key, by, call.Milliseconds(window))
 }
 
-// Count is the total of the current window, as this node knows it.
+// Count is the total of the current window on this node, with other open turns.
 func Count(key string, window time.Duration) (uint64, error) {
 	return host.Count(key, call.Milliseconds(window))
 }

@@ -26,7 +26,8 @@ func Edit(doc numax.Doc, write bool, name string) error {
 // Listen passes on what modules publish on these topics. With send, what the browser sends becomes a POST to the same address.
 func Listen(topics string, send bool) error { return numax_runtime_live.Listen(topics, send) }
 
-// Recheck has the request asked again when this value changes, or this entry of it.
+// Recheck has the request asked again when this value changes, or this entry of it. An expiring.Key also counts as changed when
+// its value expires.
 func Recheck(value numax.Named, entry ...string) error {
 	family, key := value.Pattern()
 	one := types.None[string]()

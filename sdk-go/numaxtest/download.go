@@ -18,6 +18,7 @@ const tokenHeader = "Numax-Blob"
 
 var (
 	singleRange = regexp.MustCompile(`^bytes=(\d+-\d*|-\d+)$`)
+	pdf         = regexp.MustCompile(`(?i)^\s*application/pdf\s*(;[^,]*)?$`)
 
 	// What a filename loses in both of its forms, what it loses in the ASCII form, and what the other form escapes.
 	unsafeInName = regexp.MustCompile(`[\p{Cc}/\\\x{200e}\x{200f}\x{202a}-\x{202e}\x{2066}-\x{2069}]`)
@@ -44,23 +45,31 @@ func withFile(guest *httptest.ResponseRecorder, request *http.Request, node *mem
 	default:
 		describe(header, file)
 		http.ServeContent(response, conditions(request), "", time.Time{}, bytes.NewReader(file.Content))
+		if response.Code >= http.StatusBadRequest {
+			// The recorder has two copies of the headers.
+			for _, header := range []http.Header{header, response.Result().Header} {
+				header.Del("Expires")
+				header.Del("Cdn-Cache-Control")
+				header.Set("Cache-Control", "no-store")
+			}
+		}
 	}
 	return response
 }
 
-// conditions is the request without what the host ignores: several ranges, and the conditions of other methods than GET and HEAD.
+// conditions is the request without what the host ignores: several ranges, a range of HEAD, and the conditions of other methods than GET and HEAD.
 func conditions(request *http.Request) *http.Request {
 	if request.Method != http.MethodGet && request.Method != http.MethodHead {
 		return &http.Request{Method: http.MethodGet}
 	}
-	if !singleRange.MatchString(request.Header.Get("Range")) {
+	if request.Method == http.MethodHead || !singleRange.MatchString(request.Header.Get("Range")) {
 		request.Header.Del("Range")
 	}
 	return request
 }
 
 func describe(header http.Header, file *memory.Download) {
-	for _, name := range []string{"Content-Length", "Content-Range", "Last-Modified"} {
+	for _, name := range []string{"Content-Encoding", "Content-Length", "Content-Range", "Last-Modified"} {
 		header.Del(name)
 	}
 	header.Set("Content-Type", file.ContentType)
@@ -70,7 +79,7 @@ func describe(header http.Header, file *memory.Download) {
 	if header.Get("Cache-Control") == "" {
 		header.Set("Cache-Control", "private, no-cache")
 	}
-	if file.Inline && file.ContentType != "application/pdf" && header.Get("Content-Security-Policy") == "" {
+	if file.Inline && !pdf.MatchString(file.ContentType) && header.Get("Content-Security-Policy") == "" {
 		header.Set("Content-Security-Policy", "sandbox")
 	}
 }

@@ -33,8 +33,8 @@ func Handle(h http.Handler) {
 
 // Func is a handler that answers with what it returns: a string as text, []byte as it is, nil with 204, a [Blob] with its file,
 // anything else as JSON. An error takes back what the turn wrote: one of Fail is that answer; a refused call is answered with 403,
-// 400, 429 or 503; any other error with 500. Every error is logged, except one of Fail with a status below 500. For HTML and other
-// types there is http.HandlerFunc.
+// 400, 429 or 503; a wrong query and any other error with 500. Every error is logged, except one of Fail with a status below 500.
+// For HTML and other types there is http.HandlerFunc.
 type Func func(r *http.Request) (any, error)
 
 // ServeHTTP is that of http.Handler.
@@ -84,24 +84,33 @@ func (e *httpError) Error() string { return e.message }
 // Fail is an error that becomes this answer. What the turn wrote is taken back.
 func Fail(status int, message string) error { return &httpError{status, message} }
 
-var statuses = map[error]int{call.ErrInvalid: 400, call.ErrQuota: 429, call.ErrUnavailable: 503}
-
 // fail answers with the first error that says what to answer.
 func fail(w http.ResponseWriter, r *http.Request, err error) {
 	numax_runtime_turn.Rollback()
 	var answer *httpError
+	var query *call.QueryError
 	var refused *call.Error
 	switch {
 	case errors.As(err, &answer):
 	case errors.Is(err, call.ErrDenied):
 		answer = &httpError{http.StatusForbidden, "denied"}
-	case errors.As(err, &refused):
-		answer = &httpError{statuses[refused.Kind], refused.Error()}
+	// The details of these errors can name nodes, flags or SQL, so only the log has them.
+	case errors.Is(err, call.ErrQuota):
+		answer = &httpError{http.StatusTooManyRequests, "over quota; try again later"}
+	case errors.Is(err, call.ErrUnavailable):
+		answer = &httpError{http.StatusServiceUnavailable, "temporarily unavailable; try again"}
+	case errors.As(err, &query) && query.IsBadValue:
+		answer = &httpError{http.StatusBadRequest, "invalid search text or value"}
+	case query == nil && errors.As(err, &refused):
+		answer = &httpError{http.StatusBadRequest, refused.Error()}
 	default:
 		answer = &httpError{http.StatusInternalServerError, "internal error"}
 	}
 	if !isDeliberate(err) {
 		fmt.Fprintf(os.Stderr, "%s %s: %v\n", r.Method, r.URL.EscapedPath(), err)
+	}
+	if answer.status == http.StatusServiceUnavailable && w.Header().Get("Retry-After") == "" {
+		w.Header().Set("Retry-After", "1")
 	}
 	http.Error(w, answer.message, answer.status)
 }

@@ -25,6 +25,7 @@ import (
 	"reflect"
 
 	host "numax.dev/sdk/internal/bind/numax_runtime_sql"
+	"numax.dev/sdk/internal/call"
 )
 
 // Result is an untyped result. A cell is nil, an int64, a float64, a string or a []byte.
@@ -47,7 +48,7 @@ func Rows(statement string, parameters ...any) (Result, error) {
 			rows[i][j] = cell(value)
 		}
 	}
-	return Result{raw.Columns, rows}, err
+	return Result{raw.Columns, rows}, withCause(err, values)
 }
 
 // Query runs one SELECT statement, and decodes each row into a T. Without an error, the slice is never nil.
@@ -87,7 +88,19 @@ func Follow(statement string, parameters ...any) error {
 	if err != nil {
 		return err
 	}
-	return host.Follow(statement, values)
+	return withCause(host.Follow(statement, values), values)
+}
+
+// withCause records whether an error is the query's or a parameter's, for the status of the response.
+func withCause(err error, parameters []host.Value) error {
+	if err == nil {
+		return nil
+	}
+	texts := make([]string, len(parameters))
+	for i, parameter := range parameters {
+		texts[i], _ = cell(parameter).(string)
+	}
+	return call.OfQuery(err, texts)
 }
 
 func cell(value host.Value) any {

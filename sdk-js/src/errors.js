@@ -5,11 +5,18 @@ import { turn } from '#host';
 /** The answer to what a refused call prevented. */
 const STATUS = { denied: 403, invalid: 400, quota: 429, unavailable: 503 };
 
-/** What the client is told of a denial: the line that is missing in the policy is for the operator. */
-const shown = (e) => (e.code === 'denied' ? 'denied' : e.message);
+/** What the client is told in place of details that can name nodes, flags or lines of the policy. */
+const SHOWN = { denied: 'denied', quota: 'over quota; try again later', unavailable: 'temporarily unavailable; try again' };
 
-export const plain = (status, text) =>
-  new Response(`${text}\n`, { status, headers: { 'content-type': 'text/plain; charset=utf-8' } });
+/** How SQLite's errors begin for a search text, a pattern, a LIMIT or a JSON text that it cannot use. */
+const BAD_VALUES = ['fts5', 'unterminated string', 'unknown special query', 'expected integer', 'LIKE or GLOB pattern too complex', 'datatype mismatch', 'malformed JSON'];
+
+const NO_COLUMN = 'no such column: ';
+
+export function plain(status, text) {
+  const headers = { 'content-type': 'text/plain; charset=utf-8' };
+  return new Response(`${text}\n`, { status, headers: status === 503 ? { ...headers, 'retry-after': '1' } : headers });
+}
 
 /** The first line for a thrown value. `String` hides the fields of a plain object, and throws for some. */
 function headline(e) {
@@ -51,7 +58,7 @@ export class HttpError extends Error {
   getResponse() {
     turn.rollback();
     if (this.status >= 500 || this instanceof NumaxError) report(this);
-    return plain(this.status, shown(this));
+    return plain(this.status, this instanceof NumaxError ? this.publicMessage : this.message);
   }
 }
 
@@ -61,7 +68,21 @@ export class NumaxError extends HttpError {
     this.name = 'NumaxError';
     this.code = code;
     this.detail = detail;
+    this.publicMessage = SHOWN[code] ?? this.message;
   }
+}
+
+/**
+ * Gives a query's error `invalid` its status: 400 for a wrong parameter, which usually comes from the client, and otherwise 500.
+ * @type {(error: unknown, parameters: unknown[]) => unknown}
+ */
+export function queryError(error, parameters) {
+  if (!(error instanceof NumaxError && error.code === 'invalid')) return error;
+  const { detail } = error;
+  // A search for `e-mail` or `to:ada` names a column.
+  const isSearched = detail.startsWith(NO_COLUMN) && parameters.some((x) => typeof x === 'string' && x.includes(detail.slice(NO_COLUMN.length)));
+  const isValue = isSearched || (parameters.length > 0 && BAD_VALUES.some((start) => detail.startsWith(start)));
+  return Object.assign(error, isValue ? { publicMessage: 'invalid search text or value' } : { status: 500, publicMessage: 'internal error' });
 }
 
 /** Why the host cannot be called now. */

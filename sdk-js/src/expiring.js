@@ -8,6 +8,8 @@ import { bytes, string, u64, value } from './values.js';
 const windowOf = (options) => u64(options?.window, 'the option `window`, in milliseconds,');
 
 class Expiring {
+  family = 'expiring';
+
   /** @param {string} key */
   constructor(key) {
     this.key = string(key, 'a key');

@@ -55,12 +55,14 @@ export class HttpError extends Error {
 /** Why a call was refused: who can help is the operator, the caller, time, or the node. */
 export type Code = 'denied' | 'invalid' | 'quota' | 'unavailable';
 
-/** A call was refused. If it is not caught, it is logged with its stack, and the client gets 403, 400, 429 or 503. */
+/** A call was refused. If it is not caught, it is logged with its stack, and the client gets 403, 400, 429 or 503. A wrong query gets 500. */
 export class NumaxError extends HttpError {
   constructor(code: Code, detail: string);
   readonly code: Code;
   /** What is wrong; for `denied` the line that is missing in the policy. */
   readonly detail: string;
+  /** A text for the client. Unlike `message` and `detail`, it names no nodes, flags, policy lines or SQL. */
+  readonly publicMessage: string;
 }
 
 /** Part of a listing, in byte order: what all of these allow. In a list, `after` and `before` are ids, and there is no `prefix`. */
@@ -266,6 +268,7 @@ export const sql: Sql;
  * `ttl` and `window` are whole milliseconds, between 1 ms and 3,650 days.
  */
 export interface Expiring {
+  readonly family: 'expiring';
   readonly key: string;
   /** The value; undefined if there is none, or if it has expired on this node's clock. */
   get(): Value | undefined;
@@ -273,9 +276,9 @@ export interface Expiring {
   set(value: Data, options: { ttl: number }): void;
   /** Removes the value and resets the counters. */
   remove(): void;
-  /** Adds to the counter of the current window, and returns its total as this node knows it. Windows are aligned to the Unix epoch. */
+  /** Adds to the counter of the current window, and returns its total on this node, with other open turns. Windows are aligned to the Unix epoch. */
   increment(by: number | bigint, options: { window: number }): number;
-  /** The total of the current window, as this node knows it. */
+  /** The total of the current window on this node, with other open turns. */
   count(options: { window: number }): number;
 }
 export function expiring(key: string): Expiring;
@@ -300,7 +303,7 @@ export interface BlobInfo {
   size: number;
   /** The media type, such as `image/png`. */
   type: string;
-  /** Identifies the content. The `ETag` header has this text in quotes. */
+  /** Identifies the content and its type. The `ETag` header has this text in quotes. */
   etag: string;
 }
 
@@ -411,7 +414,7 @@ export const live: {
   /** Passes on messages; with `send`, what the browser sends becomes a POST to the same address. */
   listen(topics: string, options?: { send?: boolean }): void;
   /** Has the request asked again when this value changes, or this entry of it. */
-  recheck(value: Named & { key: string }, entry?: string): void;
+  recheck(value: (Named & { key: string }) | Expiring, entry?: string): void;
 };
 
 /** What the module was given by `--env` and its configuration, as far as its policy lets it see. Hono has it as `c.env`. */

@@ -113,6 +113,11 @@ export class Memory {
     this.turn.usage.rollback();
   }
 
+  /** The writes of other turns that the open turn does not see. */
+  get unseen() {
+    return this.#hidden;
+  }
+
   /** Undoes and returns the writes behind the first `length`. */
   #rewind(length) {
     const writes = this.log.splice(length);

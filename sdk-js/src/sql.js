@@ -1,7 +1,7 @@
 // Queries on the module's tables. The documentation is in index.d.ts.
 
 import * as host from '#host';
-import { NumaxError, call } from './errors.js';
+import { NumaxError, call, queryError } from './errors.js';
 import { FOLLOW, bytes, string } from './values.js';
 
 /** @import { SqlValue } from './index.js' */
@@ -40,12 +40,23 @@ function textOf(statement) {
   return statement.map((part) => string(part, 'a part of the template')).join('?');
 }
 
+/** @type {(f: Function, text: string, cells: Cell[]) => any} */
+function run(f, text, cells) {
+  try {
+    return call(f, text, cells);
+  } catch (error) {
+    throw queryError(error, cells.map(({ val }) => val));
+  }
+}
+
 /** @type {(statement: unknown, ...parameters: unknown[]) => Record<string, SqlValue>[]} */
 function query(statement, ...parameters) {
   /** @type {{ columns: string[], rows: Cell[][] }} */
-  const { columns, rows } = call(host.sql.query, textOf(statement), parameters.map(toCell));
+  const { columns, rows } = run(host.sql.query, textOf(statement), parameters.map(toCell));
   const repeated = columns.find((name, index) => columns.indexOf(name) < index);
-  if (repeated !== undefined) throw new NumaxError('invalid', `the result has two columns named ${JSON.stringify(repeated)}; rename one with AS`);
+  if (repeated !== undefined) {
+    throw queryError(new NumaxError('invalid', `the result has two columns named ${JSON.stringify(repeated)}; rename one with AS`), []);
+  }
   // Each row starts with all its properties, so a column named `__proto__` is one too.
   const blank = Object.fromEntries(columns.map((name) => [name, null]));
   return rows.map((cells) => {
@@ -63,7 +74,7 @@ function query(statement, ...parameters) {
  */
 function live(statement, ...parameters) {
   const [text, cells] = [textOf(statement), parameters.map(toCell)];
-  return { statement: text, parameters, [FOLLOW]: () => call(host.sql.follow, text, cells) };
+  return { statement: text, parameters, [FOLLOW]: () => run(host.sql.follow, text, cells) };
 }
 
 export const sql = /* @__PURE__ */ Object.assign(query, { live });

@@ -68,6 +68,7 @@ export const FOLLOW = /* @__PURE__ */ Symbol('follow');
 /** One value or many, to watch and to follow. */
 export function named(values) {
   if (!values?.family) throw new TypeError(`expected a value such as map('todos'), not ${shown(values)}`);
+  if (values.family === 'expiring') throw new TypeError('an expiring value cannot be watched or followed; `live.recheck` takes one');
   return { family: values.family, pattern: values.pattern };
 }
 

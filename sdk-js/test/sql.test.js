@@ -85,7 +85,7 @@ test('a live query is checked, in both forms', async () => {
   const status = async (query) => (await node({ default: { fetch: () => new Response(follow(query)) } }, { tables }).fetch('/')).status;
   assert.equal(await status(sql.live('SELECT id FROM notes WHERE id = ?', 'a')), 200);
   assert.equal(await status(sql.live`SELECT id FROM notes WHERE id = ${'a'}`), 200);
-  assert.equal(await status(sql.live('SELECT missing FROM notes')), 400);
+  assert.equal(await status(sql.live('SELECT missing FROM notes')), 500);
 });
 
 test('tables come from a policy', (t) => {

@@ -132,6 +132,10 @@ class Scheduler:
             raise errors[0]
         return [results[number] for number in sorted(results)]
 
+    def suspended_writes(self) -> list[Any]:
+        """The uncommitted writes of the other tasks."""
+        return [write for task in self._queue for write in task.writes]
+
     def _holder(self, lock: Lock | None) -> Task | None:
         return next((task for task in (self.task, *self._queue) if lock and task.turn.holds(lock)), None)
 

@@ -32,7 +32,7 @@ class BlobInfo(NamedTuple):
     content_type: str
     """The media type, such as `image/png`."""
     etag: str
-    """Identifies the content. The `ETag` header has this text in quotes."""
+    """Identifies the content and its type. The `ETag` header has this text in quotes."""
 
 
 def _info(metadata: Any) -> BlobInfo:

@@ -24,20 +24,23 @@ class NumaxError(HttpError):
     code = ""
     """"denied", "invalid", "quota" or "unavailable": who can help is the operator, the caller, time, or the node."""
     _status = 500
+    _public = ""
 
     def __init__(self, detail: str) -> None:
         super().__init__(self._status, f"{self.code}: {detail}")
         self.detail = detail
+        self.public_message = self._public or str(self)
+        """A text for the client. Unlike `detail`, it names no nodes, flags, policy lines or SQL."""
 
 
 class Denied(NumaxError, PermissionError):
     """The module's policy does not grant this. `detail` is the line that would."""
 
-    code, _status = "denied", 403
+    code, _status, _public = "denied", 403, "denied"
 
 
 class Invalid(NumaxError, ValueError):
-    """An argument breaks a limit. It will not work later either."""
+    """An argument breaks a limit. It will not work later either. The status is 400, or 500 for a wrong query."""
 
     code, _status = "invalid", 400
 
@@ -45,13 +48,30 @@ class Invalid(NumaxError, ValueError):
 class Quota(NumaxError):
     """A quota of the module's policy is used up for now."""
 
-    code, _status = "quota", 429
+    code, _status, _public = "quota", 429, "over quota; try again later"
 
 
 class Unavailable(NumaxError):
     """The node cannot do this at present."""
 
-    code, _status = "unavailable", 503
+    code, _status, _public = "unavailable", 503, "temporarily unavailable; try again"
+
+
+_BAD_VALUES = (
+    "fts5", "unterminated string", "unknown special query", "expected integer",
+    "LIKE or GLOB pattern too complex", "datatype mismatch", "malformed JSON",
+)
+"""How SQLite's errors begin for a search text, a pattern, a LIMIT or a JSON text that it cannot use."""
+
+
+def query_error(error: Invalid, parameters: tuple[object, ...]) -> Invalid:
+    """Gives a query's error its status: 400 for a wrong parameter, which usually comes from the client, and otherwise 500."""
+    # A search for `e-mail` or `to:ada` names a column.
+    column = error.detail.removeprefix("no such column: ")
+    is_searched = column != error.detail and any(isinstance(x, str) and column in x for x in parameters)
+    is_value = is_searched or (bool(parameters) and error.detail.startswith(_BAD_VALUES))
+    error.status, error.public_message = (400, "invalid search text or value") if is_value else (500, "internal error")
+    return error
 
 
 _KINDS: dict[str, type[NumaxError]] = {f"Error_{kind.__name__}": kind for kind in (Denied, Invalid, Quota, Unavailable)}

@@ -13,6 +13,8 @@ class Expiring:
     `ttl` and `window` are seconds or a `timedelta`, between 1 ms and 3,650 days. The module needs no `time` grant.
     """
 
+    family = "expiring"
+
     def __init__(self, key: str) -> None:
         self.key = text(key, "a key")
 
@@ -32,9 +34,11 @@ class Expiring:
         call(_host.expiring.remove, self.key)
 
     def increment(self, by: int = 1, *, window: Duration) -> int:
-        """Adds to the counter of the current window, and returns its total as this node knows it. Windows are aligned to the Unix epoch."""
+        """Adds to the counter of the current window, and returns its total on this node, with other open turns.
+
+        Windows are aligned to the Unix epoch."""
         return int(call(_host.expiring.increment, self.key, unsigned(by, 64, "the increment"), milliseconds(window, "window")))
 
     def count(self, window: Duration) -> int:
-        """The total of the current window, as this node knows it."""
+        """The total of the current window on this node, with other open turns."""
         return int(call(_host.expiring.count, self.key, milliseconds(window, "window")))

@@ -12,7 +12,7 @@ from urllib.parse import parse_qsl, unquote
 from numax import _host
 from numax._multipart import text_fields
 from numax._values import Data, Value, data, dumps, text
-from numax.errors import Denied, HttpError, Invalid, NumaxError, call
+from numax.errors import HttpError, Invalid, NumaxError, call
 
 T = TypeVar("T")
 Body: TypeAlias = bytes | str | Iterable[bytes | str]
@@ -281,7 +281,8 @@ def respond(handler: Callable[[T], Any], request: T) -> Response:
         _host.turn.rollback()
         if error.status >= 500 or isinstance(error, NumaxError):
             traceback.print_exc()
-        return Response("denied\n" if isinstance(error, Denied) else f"{error}\n", error.status)
+        message = error.public_message if isinstance(error, NumaxError) else error
+        return Response(f"{message}\n", error.status, {"retry-after": "1"} if error.status == 503 else None)
     except (Exception, SystemExit):
         traceback.print_exc()
         return Response("internal error\n", 500)

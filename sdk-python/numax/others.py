@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 from numax import _host
 from numax._values import Data, data, text
 from numax.errors import Invalid, call
+from numax.expiry import Expiring
 from numax.families import Doc, Named
 from numax.queries import LiveQuery
 
@@ -82,8 +83,8 @@ class live:  # noqa: N801
         call(_host.live.listen, text(topics, "a pattern of topics"), bool(send))
 
     @staticmethod
-    def recheck(value: Named, entry: str | None = None) -> None:
-        """Has the request asked again when this value changes, or this entry of it."""
+    def recheck(value: Named | Expiring, entry: str | None = None) -> None:
+        """Has the request asked again when this value changes, or this entry of it, and when an expiring value expires."""
         call(_host.live.recheck, value.family, value.key, None if entry is None else text(entry, "an entry"))
 
 

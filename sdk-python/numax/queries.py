@@ -6,7 +6,7 @@ from typing import Any, NamedTuple, TypeAlias
 
 from numax import _host
 from numax._values import text
-from numax.errors import Invalid, call
+from numax.errors import Invalid, call, query_error
 
 Parameter: TypeAlias = None | bool | int | float | str | bytes | bytearray | memoryview
 """What a placeholder takes. A `bool` binds as 1 or 0."""
@@ -31,8 +31,13 @@ def _cell(x: Parameter, number: int) -> Any:
     raise TypeError(f"{what} must be a str, int, float, bool, bytes or None, not {type(x).__name__}{hint}")
 
 
-def _arguments(statement: str, parameters: tuple[Parameter, ...]) -> tuple[str, list[Any]]:
-    return text(statement, "a statement"), [_cell(x, number) for number, x in enumerate(parameters, 1)]
+def _run(function: Any, statement: str, parameters: tuple[Parameter, ...]) -> Any:
+    arguments = text(statement, "a statement"), [_cell(x, number) for number, x in enumerate(parameters, 1)]
+    try:
+        return call(function, *arguments)
+    except Invalid as error:
+        query_error(error, parameters)
+        raise
 
 
 class LiveQuery(NamedTuple):
@@ -42,7 +47,7 @@ class LiveQuery(NamedTuple):
     parameters: tuple[Parameter, ...]
 
     def _follow(self) -> None:
-        call(_host.sql.follow, *_arguments(self.statement, self.parameters))
+        _run(_host.sql.follow, self.statement, self.parameters)
 
 
 class Sql:
@@ -55,10 +60,10 @@ class Sql:
         for two columns with one name, and for a result above 10,000 rows or 4 MiB. It also does when the open turn has written
         to a table that the query reads: call `turn.commit()` first.
         """
-        result = call(_host.sql.query, *_arguments(statement, parameters))
+        result = _run(_host.sql.query, statement, parameters)
         columns = result.columns
         if len(set(columns)) < len(columns):
-            raise Invalid(f"the result has two columns named {max(columns, key=columns.count)!r}; rename one with AS")
+            raise query_error(Invalid(f"the result has two columns named {max(columns, key=columns.count)!r}; rename one with AS"), ())
         return [{name: getattr(cell, "value", None) for name, cell in zip(columns, row, strict=True)} for row in result.rows]
 
     def live(self, statement: str, *parameters: Parameter) -> LiveQuery:

@@ -59,7 +59,7 @@ class Queries(unittest.TestCase):
         app = SimpleNamespace(http=lambda request: follow(sql.live(f"SELECT {request.route[1]} FROM notes LIMIT ?", 5)))
         node = Node(app, tables=TABLES)
         with mock.patch("traceback.print_exc"):
-            self.assertEqual([node.http("GET", path).status for path in ("/title", "/missing")], [204, 400])
+            self.assertEqual([node.http("GET", path).status for path in ("/title", "/missing")], [204, 500])
 
     def test_an_endless_query_is_stopped(self) -> None:
         Node(None)

@@ -19,6 +19,10 @@ pub enum Error {
     Json(String),
 }
 
+/// How the text of `Invalid` begins for a wrong query, and for a wrong parameter of a query.
+pub(crate) const IN_QUERY: &str = "in a query: ";
+pub(crate) const IN_QUERY_VALUE: &str = "in a parameter of a query: ";
+
 /// A result with this crate's [`Error`].
 pub type Result<T = (), E = Error> = std::result::Result<T, E>;
 

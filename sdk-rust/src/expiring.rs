@@ -14,8 +14,21 @@
 //! ```
 
 use crate::duration::millis;
-use crate::{IntoValue, Result, Value, host};
+use crate::{IntoValue, Named, Result, Value, host};
 use std::time::Duration;
+
+/// Names an expiring value for [`live::recheck`](crate::live::recheck). It cannot be watched or followed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Key<'k>(pub &'k str);
+
+impl Named for Key<'_> {
+    const FAMILY: &'static str = "expiring";
+    const IS_SINGLE: bool = true;
+
+    fn keys(&self) -> String {
+        self.0.to_owned()
+    }
+}
 
 /// The value; `None` if there is none, or if it has expired.
 pub fn get(key: impl AsRef<str>) -> Result<Option<Value>> {
@@ -32,13 +45,13 @@ pub fn remove(key: impl AsRef<str>) -> Result {
     Ok(host::expiring::remove(key.as_ref())?)
 }
 
-/// Adds to the counter of the current window, and returns the window's total as this node knows it. Windows are aligned to the
-/// Unix epoch. Each window length has its own counter.
+/// Adds to the counter of the current window, and returns the window's total on this node, with other open turns. Windows are
+/// aligned to the Unix epoch. Each window length has its own counter.
 pub fn increment(key: impl AsRef<str>, by: u64, window: Duration) -> Result<u64> {
     Ok(host::expiring::increment(key.as_ref(), by, millis(window))?)
 }
 
-/// The total of the current window, as this node knows it.
+/// The total of the current window on this node, with other open turns.
 pub fn count(key: impl AsRef<str>, window: Duration) -> Result<u64> {
     Ok(host::expiring::count(key.as_ref(), millis(window))?)
 }

@@ -47,6 +47,7 @@ pub fn listen(topics: impl AsRef<str>, send: bool) -> Result {
 }
 
 /// Has the guest asked again at once when this value changes, or this entry of it: the rights of a user, for example.
+/// An [`expiring::Key`](crate::expiring::Key) also counts as changed when its value expires.
 ///
 /// # Errors
 /// As [`follow`].

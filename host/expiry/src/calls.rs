@@ -26,6 +26,10 @@ fn duration(what: &str, ms: u64) -> Result<u64, DraftError> {
     )))
 }
 
+pub(crate) fn current_window(window_ms: u64, now_ms: u64) -> Result<Window, DraftError> {
+    Ok(Window::at(now_ms, duration("window", window_ms)?))
+}
+
 /// The value, unless it has expired.
 ///
 /// # Errors
@@ -77,7 +81,7 @@ pub fn increment(
     if by == 0 {
         return count(draft, key, window_ms, now_ms);
     }
-    draft.named_add(KIND, key, &Window::at(now_ms, duration("window", window_ms)?).name(), by)
+    draft.named_add(KIND, key, &current_window(window_ms, now_ms)?.name(), by)
 }
 
 /// The total of the current window.
@@ -85,7 +89,7 @@ pub fn increment(
 /// # Errors
 /// See [`get`].
 pub fn count(draft: &Draft, key: &Key, window_ms: u64, now_ms: u64) -> Result<u64, DraftError> {
-    draft.named_sum(KIND, key, &Window::at(now_ms, duration("window", window_ms)?).name())
+    draft.named_sum(KIND, key, &current_window(window_ms, now_ms)?.name())
 }
 
 /// Everything under a key that has not expired.

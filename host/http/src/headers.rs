@@ -9,6 +9,27 @@ pub fn content_length(headers: &HeaderMap) -> Option<u64> {
     headers.get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
 }
 
+/// The same, after it has removed all but the first `Content-Length`. HTTP/2 clients refuse a repeated one.
+pub fn single_content_length(headers: &mut HeaderMap) -> Option<u64> {
+    let mut values = headers.get_all(CONTENT_LENGTH).iter();
+    let first = values.next()?;
+    let length = first.to_str().ok().and_then(|text| text.parse().ok());
+    if values.next().is_some() {
+        let first = first.clone();
+        // This fails if the header map is full.
+        let _ = headers.try_insert(CONTENT_LENGTH, first);
+    }
+    length
+}
+
+/// A header value without the spaces and tabs around it. HTTP/2 forbids them (RFC 9113, 8.2.1).
+pub fn trimmed(mut value: &[u8]) -> &[u8] {
+    while let [b' ' | b'\t', rest @ ..] | [rest @ .., b' ' | b'\t'] = value {
+        value = rest;
+    }
+    value
+}
+
 /// Whether a final response with this status can have a body.
 pub fn allows_body(status: StatusCode) -> bool {
     status != StatusCode::NO_CONTENT && status != StatusCode::NOT_MODIFIED

@@ -76,7 +76,7 @@ func appendPiece(id uint64, piece []byte) {
 
 func finishUpload(id uint64) host.Metadata {
 	u := takeUpload(id)
-	hash := sha256.Sum256(u.content)
+	hash := sha256.Sum256(append([]byte(u.contentType+"\n"), u.content...))
 	writeFile(u.key, append(fmt.Appendf(nil, "%x\n%s\n", hash[:16], u.contentType), u.content...), manifestBytes+len(u.contentType))
 	return file(u.key).Metadata
 }

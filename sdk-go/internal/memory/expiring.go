@@ -41,9 +41,21 @@ func saturatingAdd(a, b uint64) uint64 { return a + min(b, math.MaxUint64-a) }
 func window(ms uint64) string { return fmt.Sprintf("%d %d ", ms, nowMs()/duration("window", ms)) }
 
 func windowTotal(key, window string) (total uint64) {
+	shares := map[string][]byte{}
 	for _, name := range expiring.names(key) {
+		shares[name] = expiring.read(key, name)
+	}
+	// A total includes the increments of other open turns.
+	for _, other := range Here.queue {
+		for _, w := range other.writes {
+			if w.row == (row{expiring, key}) && w.value != nil {
+				shares[w.entry] = w.value
+			}
+		}
+	}
+	for name, share := range shares {
 		if strings.HasPrefix(name, window) {
-			total = saturatingAdd(total, number(expiring.read(key, name)))
+			total = saturatingAdd(total, number(share))
 		}
 	}
 	return total

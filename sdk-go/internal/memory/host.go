@@ -58,6 +58,7 @@ var noYjs = &call.Error{Kind: call.ErrUnavailable, Detail: "a node in memory has
 // follow checks a live call. named is what it adds to the connection, if anything.
 func follow(name, keys, named string) {
 	family(name).row(keys, "")
+	require(name != "expiring" || strings.HasPrefix(named, "recheck"), "an expiring value cannot be followed")
 	names := Here.task.live
 	require(names != nil, "live calls work only in a GET request, before its response begins")
 	if named != "" {

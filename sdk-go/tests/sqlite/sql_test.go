@@ -170,8 +170,8 @@ func TestALiveQueryIsCheckedAtOnce(t *testing.T) {
 		onhttp.Handle(onhttp.Func(func(r *http.Request) (any, error) { return "", sql.Follow(r.URL.Query().Get("q"), "a") }))
 	})
 	for statement, status := range map[string]int{
-		"SELECT title FROM articles WHERE id = ?": 200, "SELECT title FROM articles": 400,
-		"SELECT missing FROM articles WHERE id = ?": 400, "WITH x AS (SELECT 1) DELETE FROM articles WHERE id = ?": 400,
+		"SELECT title FROM articles WHERE id = ?": 200, "SELECT title FROM articles": 500,
+		"SELECT missing FROM articles WHERE id = ?": 500, "WITH x AS (SELECT 1) DELETE FROM articles WHERE id = ?": 500,
 	} {
 		if response := node.HTTP("GET", "/?q="+url.QueryEscape(statement), ""); response.Code != status {
 			t.Errorf("%s: %d %s", statement, response.Code, response.Body)

@@ -47,7 +47,7 @@ export const blobs = {
     const { key, contentType, pieces } = openUpload(id);
     uploads.delete(id);
     const bytes = Buffer.concat(pieces);
-    const file = { bytes, contentType, etag: createHash('sha256').update(bytes).digest('hex').slice(0, 32) };
+    const file = { bytes, contentType, etag: createHash('sha256').update(`${contentType}\n`).update(bytes).digest('hex').slice(0, 32) };
     write(FAMILY, key, '', file);
     return metadata(file);
   },

@@ -20,7 +20,12 @@ function currentWindow(milliseconds) {
 /** @type {(key: string, window: string) => bigint} */
 function total(key, window) {
   const entries = names(FAMILY, key).filter((entry) => entry.startsWith(window));
-  const sum = entries.reduce((before, entry) => before + Memory.here.read(FAMILY, key, entry), 0n);
+  let sum = entries.reduce((before, entry) => before + Memory.here.read(FAMILY, key, entry), 0n);
+  // On a real node, a total includes the increments of the turns that run beside this one.
+  for (const other of Memory.here.unseen) {
+    const isIncrement = other.family === FAMILY && other.key === key && other.entry.startsWith(window) && other.value !== undefined;
+    if (isIncrement) sum += BigInt(other.value) - BigInt(other.replaces.at(-1)?.value ?? 0);
+  }
   return sum > U64_MAX ? U64_MAX : sum;
 }
 

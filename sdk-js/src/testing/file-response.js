@@ -42,21 +42,25 @@ export function withFile(response, request, files) {
   const [etag, size] = [`"${file.etag}"`, file.bytes.length];
   // The conditions of other methods are about what they change.
   const conditions = ['GET', 'HEAD'].includes(request.method) ? request.headers : new Headers();
-  for (const name of ['content-length', 'content-range', 'content-type', 'last-modified']) headers.delete(name);
+  for (const name of ['content-encoding', 'content-length', 'content-range', 'content-type', 'last-modified']) headers.delete(name);
   headers.set('etag', etag);
   headers.set('accept-ranges', 'bytes');
   headers.set('x-content-type-options', 'nosniff');
   headers.set('content-disposition', disposition(file));
   if (!headers.has('cache-control')) headers.set('cache-control', 'private, no-cache');
-  if (file.inline && file.contentType !== 'application/pdf' && !headers.has('content-security-policy')) {
+  if (file.inline && !/^\s*application\/pdf\s*(;[^,]*)?$/i.test(file.contentType) && !headers.has('content-security-policy')) {
     headers.set('content-security-policy', 'sandbox');
   }
   const cached = (conditions.get('if-none-match') ?? '').split(',').map((tag) => tag.trim().replace(/^W\//, ''));
   if (cached.includes(etag) || cached.includes('*')) return new Response(null, { status: 304, headers });
-  const range = requestedRange(conditions, etag, size);
+  const range = request.method === 'HEAD' ? undefined : requestedRange(conditions, etag, size);
   const { start, end } = range ?? { start: 0, end: size };
   if (range) headers.set('content-range', start < end ? `bytes ${start}-${end - 1}/${size}` : `bytes */${size}`);
-  if (range && start >= end) return new Response(null, { status: 416, headers });
+  if (range && start >= end) {
+    for (const name of ['expires', 'cdn-cache-control']) headers.delete(name);
+    headers.set('cache-control', 'no-store');
+    return new Response(null, { status: 416, headers });
+  }
   headers.set('content-type', file.contentType);
   headers.set('content-length', String(end - start));
   return new Response(request.method === 'HEAD' ? null : file.bytes.subarray(start, end), { status: range ? 206 : 200, headers });

@@ -58,7 +58,7 @@ def append(upload: int, piece: bytes) -> None:
 
 def finish(upload: int) -> File:
     key, content_type, content = _uploads.pop(upload)
-    file = File(bytes(content), content_type, hashlib.sha256(content).hexdigest()[:32])
+    file = File(bytes(content), content_type, hashlib.sha256(f"{content_type}\n".encode() + content).hexdigest()[:32])
     write(FAMILY, key, "", file)
     return file
 

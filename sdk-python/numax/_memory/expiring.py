@@ -23,7 +23,10 @@ def _current_window(milliseconds: int) -> str:
 
 def _total(key: str, window: str) -> int:
     node = Memory.here
-    return min(sum(int(node.read(FAMILY, key, entry)) for entry in node.row(FAMILY, key) if entry.startswith(window)), (1 << 64) - 1)
+    shares = {entry: node.read(FAMILY, key, entry) for entry in node.row(FAMILY, key)}
+    # A total includes the increments of other open turns.
+    shares |= {w.entry: w.value for w in node.scheduler.suspended_writes() if (w.family, w.key) == (FAMILY, key) and w.value is not None}
+    return min(sum(int(share) for entry, share in shares.items() if entry.startswith(window)), (1 << 64) - 1)
 
 
 def get(key: str) -> bytes | None:

@@ -48,20 +48,22 @@ def with_file(response: Response, request: Request, files: dict[str, tuple[File,
     etag = f'"{file.etag}"'
     if request.method not in ("GET", "HEAD"):
         request = Request(request.method, request.path)  # The conditions of other methods are about what they change.
-    for name in ("content-length", "content-range", "content-type", "last-modified"):
+    for name in ("content-encoding", "content-length", "content-range", "content-type", "last-modified"):
         headers.pop(name, None)
     headers |= {"etag": etag, "accept-ranges": "bytes", "x-content-type-options": "nosniff", "content-disposition": _disposition(options)}
     headers.setdefault("cache-control", "private, no-cache")
-    if options.inline and file.content_type != "application/pdf":
+    if options.inline and not re.fullmatch(r"\s*application/pdf\s*(;[^,]*)?", file.content_type, re.IGNORECASE):
         headers.setdefault("content-security-policy", "sandbox")
     cached = [tag.strip().removeprefix("W/") for line in request.header_values("if-none-match") for tag in line.split(",")]
     if etag in cached or "*" in cached:
         return Response(b"", 304, headers)
-    part = _requested_range(request, etag, file.size)
+    part = None if request.method == "HEAD" else _requested_range(request, etag, file.size)
     start, end = part or (0, file.size)
     if part:
         headers["content-range"] = f"bytes {start}-{end - 1}/{file.size}" if start < end else f"bytes */{file.size}"
     if part and start >= end:
-        return Response(b"", 416, headers)
+        for name in ("expires", "cdn-cache-control"):
+            headers.pop(name, None)
+        return Response(b"", 416, headers | {"cache-control": "no-store"})
     headers |= {"content-type": file.content_type, "content-length": str(end - start)}
     return Response(b"" if request.method == "HEAD" else file.content[start:end], 206 if part else 200, headers)

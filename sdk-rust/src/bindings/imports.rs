@@ -10490,8 +10490,9 @@ pub mod numax {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Adds to the counter of the current window, and returns the window's total as this node knows it. Windows last `window-ms`
-            /// milliseconds and are aligned to the Unix epoch. Each window length has its own counter.
+            /// Adds to the counter of the current window, and returns the window's total as this node knows it. The total includes the
+            /// increments of this node's other open turns. Windows last `window-ms` milliseconds and are aligned to the Unix epoch. Each window
+            /// length has its own counter.
             #[allow(async_fn_in_trait)]
             pub fn increment(
                 key: &str,
@@ -10634,7 +10635,7 @@ pub mod numax {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// The total of the current window, as this node knows it.
+            /// The total of the current window, as `increment` returns it.
             #[allow(async_fn_in_trait)]
             pub fn count(
                 key: &str,
@@ -11275,7 +11276,7 @@ pub mod numax {
                 pub size: u64,
                 /// The media type, such as `image/png`.
                 pub content_type: _rt::String,
-                /// Identifies the content. The `ETag` header has this text in quotes.
+                /// Identifies the content and its type. The `ETag` header has this text in quotes.
                 pub etag: _rt::String,
             }
             impl ::core::fmt::Debug for Metadata {
@@ -14774,6 +14775,7 @@ pub mod numax {
             }
             #[allow(unused_unsafe, clippy::all)]
             /// Has the guest asked again at once when this value changes, or this entry of it: the rights of a user, for example.
+            /// The family may also be `expiring`. Such a value changes when it is removed, expires or gets other bytes.
             #[allow(async_fn_in_trait)]
             pub fn recheck(
                 family: &str,

@@ -26,7 +26,7 @@ pub fn respond(
 ) -> Option<Returned> {
     let response = answer(handlers, request(method, url, headers, body).map_err(io::Error::other));
     if response.body().is_stream() || response.body().bytes.len() > MAX_RETURNED {
-        send(out, response);
+        send(out, response, method == "HEAD");
         return None;
     }
     let (head, body) = response.into_parts();

@@ -2,13 +2,14 @@
 
 use super::{Body, Response, StatusCode, header, log};
 use crate::Error;
+use crate::error::{IN_QUERY, IN_QUERY_VALUE};
 use std::error::Error as StdError;
 use std::fmt;
 
 /// An error that becomes this answer: `Err(HttpError(409, "not enough"))?`. What the turn wrote is taken back.
 ///
-/// An [`Error`] of this crate becomes the status that fits it: denied 403, invalid 400, quota 429, unavailable 503. Any other
-/// error is a 500. Every error is logged with its causes, except an `HttpError` with a status below 500.
+/// An [`Error`] of this crate becomes the status that fits it: denied 403, invalid 400, quota 429, unavailable 503. A wrong query
+/// and any other error is a 500. Every error is logged with its causes, except an `HttpError` with a status below 500.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HttpError<T = &'static str>(pub u16, pub T);
 
@@ -88,13 +89,17 @@ impl<T: IntoResponse> IntoResponse for (u16, T) {
     }
 }
 
-/// Status and text for the client of an error of numax. The line that the policy lacks is for the operator.
+/// Status and text for the client of an error of numax. Details that can name nodes, flags, policy lines or SQL go only to the log.
 pub(crate) fn parts(error: &Error) -> (u16, String) {
     log::error(error);
     match error {
+        Error::Invalid(what) if what.starts_with(IN_QUERY) => (500, "internal error\n".to_owned()),
+        Error::Invalid(what) if what.starts_with(IN_QUERY_VALUE) => {
+            (400, "invalid search text or value\n".to_owned())
+        }
         Error::Invalid(_) => (400, format!("{error}\n")),
-        Error::Quota(_) => (429, format!("{error}\n")),
-        Error::Unavailable(_) => (503, format!("{error}\n")),
+        Error::Quota(_) => (429, "over quota; try again later\n".to_owned()),
+        Error::Unavailable(_) => (503, "temporarily unavailable; try again\n".to_owned()),
         Error::Denied(_) => (403, "denied\n".to_owned()),
         Error::Json(_) => (500, "internal error\n".to_owned()),
     }
@@ -134,7 +139,7 @@ mod tests {
 
     #[test]
     fn errors_have_the_status_that_fits() {
-        assert_eq!(answer(Error::Quota("ops_per_sec".into())), (429, "over quota: ops_per_sec\n".into()));
+        assert_eq!(answer(Error::Quota("ops_per_sec".into())), (429, "over quota; try again later\n".into()));
         assert_eq!(answer(HttpError(409, "no")), (409, "no\n".into()));
         assert_eq!(answer(HttpError(409, "no".to_owned())), (409, "no\n".into()));
         assert_eq!(answer(Error::Denied("counters = [\"x\"]".into())), (403, "denied\n".into()));

@@ -15,7 +15,9 @@ const STEP: usize = 64 << 10;
 
 #[doc(hidden)]
 pub fn serve(handlers: &Handlers, incoming: raw::IncomingRequest, out: raw::ResponseOutparam) {
-    send(out, answer(handlers, request(incoming)));
+    let request = request(incoming);
+    let is_head = request.as_ref().is_ok_and(|request| request.method() == Method::HEAD);
+    send(out, answer(handlers, request), is_head);
 }
 
 pub(super) fn answer(handlers: &Handlers, request: io::Result<Request>) -> Response {
@@ -113,13 +115,15 @@ impl<M> Read for Incoming<M> {
     }
 }
 
-pub(super) fn send(out: raw::ResponseOutparam, answer: Response) {
+pub(super) fn send(out: raw::ResponseOutparam, answer: Response, is_head: bool) {
     let (head, body) = answer.into_parts();
     let mut headers = Vec::with_capacity(head.headers.len() + 1);
     headers.extend(
         head.headers.iter().map(|(name, value)| (name.as_str().to_owned(), value.as_bytes().to_vec())),
     );
-    if !body.is_stream() && !head.headers.contains_key(CONTENT_LENGTH) {
+    // In a response to HEAD and in a 304, an empty body says nothing about the length of the resource.
+    let has_length = !(body.is_stream() || body.bytes.is_empty() && (is_head || head.status == 304));
+    if has_length && !head.headers.contains_key(CONTENT_LENGTH) {
         // A known length spares the client the chunks.
         headers.push(("content-length".to_owned(), body.bytes.len().to_string().into()));
     }

@@ -57,6 +57,7 @@ pub fn append(id: u64, bytes: &[u8]) -> Result {
 pub fn finish(id: u64) -> Result<Metadata> {
     let Upload { key, content_type, bytes } = take(id)?;
     let mut hasher = DefaultHasher::new();
+    hasher.write(format!("{content_type}\n").as_bytes());
     hasher.write(&bytes);
     let etag = format!("{:016x}", hasher.finish());
     let entry = [format!("{etag}\n{content_type}\n").as_bytes(), &bytes].concat();

@@ -56,6 +56,12 @@ impl Wanted {
         let (status, part) = self.select(&etag, size);
         let headers = response.headers_mut();
         describe(headers, &download, &etag);
+        if status.is_client_error() {
+            headers.remove(header::EXPIRES);
+            headers.remove("cdn-cache-control");
+            set(headers, header::CACHE_CONTROL, "no-store");
+        }
+        headers.remove(header::CONTENT_ENCODING);
         headers.remove(header::CONTENT_RANGE);
         headers.remove(header::LAST_MODIFIED);
         set(headers, header::CONTENT_LENGTH, part.len());
@@ -87,8 +93,8 @@ impl Wanted {
         if text(header::IF_NONE_MATCH).is_some_and(|tags| tags.split(',').map(str::trim).any(is_known)) {
             return (StatusCode::NOT_MODIFIED, 0..0);
         }
-        let is_current = text(header::IF_RANGE).is_none_or(|tag| tag == etag);
-        match text(header::RANGE).filter(|_| is_current).and_then(|range| byte_range(range, size)) {
+        let has_range = self.method == Method::GET && text(header::IF_RANGE).is_none_or(|tag| tag == etag);
+        match text(header::RANGE).filter(|_| has_range).and_then(|range| byte_range(range, size)) {
             Some(part) if part.is_empty() => (StatusCode::RANGE_NOT_SATISFIABLE, 0..0),
             Some(part) => (StatusCode::PARTIAL_CONTENT, part),
             None => (StatusCode::OK, 0..size),
@@ -119,7 +125,10 @@ fn describe(headers: &mut HeaderMap, Download { metadata, options, .. }: &Downlo
     set(headers, header::ACCEPT_RANGES, "bytes");
     set(headers, header::X_CONTENT_TYPE_OPTIONS, "nosniff");
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("private, no-cache"));
-    if options.inline && metadata.content_type != "application/pdf" {
+    let essence = metadata.content_type.split(';').next().unwrap_or_default();
+    let is_pdf =
+        essence.trim().eq_ignore_ascii_case("application/pdf") && !metadata.content_type.contains(',');
+    if options.inline && !is_pdf {
         headers.entry(header::CONTENT_SECURITY_POLICY).or_insert(HeaderValue::from_static("sandbox"));
     }
 }

@@ -7,6 +7,7 @@ use super::limits::require;
 use super::node::{HERE, here};
 use super::values::{Of, each};
 use crate::duration::millis;
+use std::collections::BTreeMap;
 use std::time::UNIX_EPOCH;
 
 const MAX_DURATION_MS: u64 = 3650 * 24 * 3_600_000;
@@ -48,10 +49,17 @@ fn window(window_ms: u64) -> Result<String> {
 
 fn total(entries: Of<'_>, window: &str) -> Result<u64> {
     let names = Vec::from_iter(entries.names()?.into_iter().filter(|name| name.starts_with(window)));
-    Ok(each(&names, |name| entries.bytes(name))?
-        .iter()
-        .map(|share| number(share))
-        .fold(0, u64::saturating_add))
+    let stored = each(&names, |name| entries.bytes(name))?;
+    let mut shares = BTreeMap::from_iter(names.into_iter().zip(stored.iter().map(|share| number(share))));
+    // A total includes the increments of other open turns.
+    here(|node| {
+        let others = node.queue.iter().flat_map(|task| &task.writes);
+        let others = others.filter(|write| {
+            write.row.0 == entries.0 && write.row.1 == entries.1 && write.entry.starts_with(window)
+        });
+        shares.extend(others.filter_map(|write| Some((write.entry.clone(), number(write.value.as_ref()?)))));
+    });
+    Ok(shares.into_values().fold(0, u64::saturating_add))
 }
 
 pub fn increment(key: &str, by: u64, window_ms: u64) -> Result<u64> {

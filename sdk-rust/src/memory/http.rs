@@ -47,6 +47,9 @@ pub fn serve(handle: impl FnOnce(Request) -> Response, request: Request) -> Whol
     here(|node| node.task.is_serving = false);
     let mut response = WholeResponse::from_parts(head, sent.0);
     wanted.complete(&mut response);
+    if response.status() == 503 {
+        response.headers_mut().entry(::http::header::RETRY_AFTER).or_insert(1.into());
+    }
     response
 }
 

@@ -190,6 +190,8 @@ fn add_message(topic: &str, payload: &[u8]) -> Result {
 /// Checks a `live` call. `call` names it if it counts towards the limit of a connection.
 fn add_live(family: &str, keys: &str, call: Option<&str>) -> Result {
     check(family, keys, "")?;
+    let is_recheck = call.is_some_and(|call| call.starts_with("recheck"));
+    require(family != "expiring" || is_recheck, "an expiring value cannot be followed")?;
     here(|node| {
         let outside =
             || Error::Invalid("live calls work only in a GET request, before its response begins".into());

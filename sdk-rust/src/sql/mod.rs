@@ -19,12 +19,14 @@
 //! # fn main() {}
 //! ```
 
+mod cause;
 #[cfg(feature = "json")]
 mod decode;
 mod params;
 
 pub use crate::bindings::imports::numax::runtime::sql::{Rows, Value};
 use crate::{Result, host};
+use cause::with_cause;
 pub use params::{Params, ToSql};
 
 /// Runs one SELECT statement, and returns its rows as they are. It sees what this node had committed when the call began.
@@ -33,7 +35,8 @@ pub use params::{Params, ToSql};
 /// `Invalid` for any other statement, for a result above 10,000 rows or 4 MiB, and when the turn has written to a table that the
 /// query reads: [commit](crate::turn::commit) first. `Quota` when the query uses up the module's CPU time.
 pub fn rows(statement: impl AsRef<str>, params: impl Params) -> Result<Rows> {
-    Ok(host::sql::query(statement.as_ref(), &params.values()?)?)
+    let values = params.values()?;
+    host::sql::query(statement.as_ref(), &values).map_err(|error| with_cause(error, &values))
 }
 
 /// Runs one SELECT statement, and decodes each row with serde.
@@ -71,7 +74,8 @@ pub fn first<T: serde::de::DeserializeOwned>(
 /// # Errors
 /// `Invalid` outside a GET request, and for anything but one SELECT statement.
 pub fn follow(statement: impl AsRef<str>, params: impl Params) -> Result {
-    Ok(host::sql::follow(statement.as_ref(), &params.values()?)?)
+    let values = params.values()?;
+    host::sql::follow(statement.as_ref(), &values).map_err(|error| with_cause(error, &values))
 }
 
 impl Rows {

@@ -29,3 +29,9 @@ fn counters_add_up_within_a_window() {
     assert_eq!(b.turn(hit), Ok(1));
     assert_eq!(a.turn(|| expiring::count("rate", MINUTE)), Ok(5));
 }
+
+#[test]
+fn a_total_includes_the_increments_of_concurrent_turns() {
+    let [node] = cluster();
+    assert_eq!(node.concurrently(3, |_| expiring::increment("rate", 1, MINUTE).unwrap()), [1, 2, 3]);
+}

@@ -142,9 +142,9 @@ fn a_live_query_is_checked_at_once() {
         numax::test::http(handle, "GET", "/?id=a", "").0
     };
     assert_eq!(status("SELECT title FROM articles WHERE id = ?"), 204);
-    assert_eq!(status("SELECT title FROM articles"), 400);
-    assert_eq!(status("SELECT missing FROM articles WHERE id = ?"), 400);
-    assert_eq!(status("WITH x AS (SELECT 1) DELETE FROM articles WHERE id = ?"), 400);
+    assert_eq!(status("SELECT title FROM articles"), 500);
+    assert_eq!(status("SELECT missing FROM articles WHERE id = ?"), 500);
+    assert_eq!(status("WITH x AS (SELECT 1) DELETE FROM articles WHERE id = ?"), 500);
 }
 
 #[test]

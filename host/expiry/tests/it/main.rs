@@ -5,3 +5,4 @@
 mod calls;
 mod cleaner;
 mod node;
+mod open;

@@ -90,7 +90,9 @@ pub(super) fn answer(
     } else {
         // Of another version no part would fit to what the client has.
         let range = said(header::RANGE).filter(|_| headers.get(header::IF_RANGE).is_none_or(|of| *of == tag));
-        let part = range.map_or(Part::Whole, |range| Part::parse(range, content.size()));
+        // Only GET has ranges (RFC 9110, 14.2).
+        let part =
+            range.filter(|_| !bodiless).map_or(Part::Whole, |range| Part::parse(range, content.size()));
         let mut response = answer_part(content, part, bodiless, readers)?;
         response.headers_mut().insert(header::CONTENT_TYPE, media_type);
         response.headers_mut().insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));

@@ -3,6 +3,7 @@
 use super::bindings::host::blobs::{Host, Metadata, ServeOptions};
 use super::bindings::host::common::{KeyPage, Range};
 use super::{Answer, page};
+use crate::session::blobs::entity_tag;
 use crate::session::{Session, fits};
 use numax_blobs::Manifest;
 use numax_crdt::Kind;
@@ -11,7 +12,7 @@ use numax_crdt::Kind;
 const MAX_FILENAME: usize = 1024;
 
 fn metadata(manifest: Manifest) -> Metadata {
-    Metadata { size: manifest.size, etag: manifest.etag(), content_type: manifest.content_type }
+    Metadata { size: manifest.size, etag: entity_tag(&manifest), content_type: manifest.content_type }
 }
 
 impl Host for Session {
@@ -41,7 +42,8 @@ impl Host for Session {
         let key = self.readable(Kind::BLOBS, &key)?;
         let mut piece = self
             .step(|draft| match numax_blobs::stat(draft, &key)? {
-                Some(manifest) if manifest.etag() == etag => {
+                // A module may have stored the tag that earlier releases gave it, which covers only the content.
+                Some(manifest) if entity_tag(&manifest) == etag || manifest.etag() == etag => {
                     numax_blobs::read(draft, &key, &manifest, offset)
                 }
                 _ => Err(numax_blobs::replaced()),

@@ -27,18 +27,18 @@ impl Host for Session {
 
     async fn remove(&mut self, key: String) -> Answer<()> {
         let (key, now) = (self.writable(KIND, &key, 0)?, now_ms(self).await?);
-        self.step(|draft| numax_expiry::remove(draft, &key, now)).await
+        self.step_with_increments(|draft, turn| turn.remove(draft, &key, now)).await
     }
 
     async fn increment(&mut self, key: String, by: u64, window_ms: u64) -> Answer<u64> {
         // The call returns the total, so it also reads.
         self.readable(KIND, &key)?;
         let (key, now) = (self.writable(KIND, &key, size_of::<u64>())?, now_ms(self).await?);
-        self.step(|draft| numax_expiry::increment(draft, &key, by, window_ms, now)).await
+        self.step_with_increments(|draft, turn| turn.increment(draft, &key, by, window_ms, now)).await
     }
 
     async fn count(&mut self, key: String, window_ms: u64) -> Answer<u64> {
         let (key, now) = (self.readable(KIND, &key)?, now_ms(self).await?);
-        self.step(|draft| numax_expiry::count(draft, &key, window_ms, now)).await
+        self.step_with_increments(|draft, turn| turn.increment(draft, &key, 0, window_ms, now)).await
     }
 }

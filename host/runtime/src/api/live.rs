@@ -44,7 +44,7 @@ impl Host for Session {
     }
 
     async fn recheck(&mut self, family: String, key: String, entry: Option<String>) -> Answer<()> {
-        let kind = self::family(&family)?;
+        let kind = if family == "expiring" { Kind::EXPIRING } else { self::family(&family)? };
         let key = self.readable(kind, &key)?;
         fits("entry", entry.as_ref().map_or(0, String::len), MAX_KEY)?;
         self.live.add(|plan| plan.recheck.extend([(kind, key, entry)]))

@@ -7,6 +7,7 @@ use super::wrap::wrap_sync;
 use crate::instance::Data;
 use crate::outbound::HEADERS;
 use http::HeaderName;
+use numax_http::headers::trimmed;
 use std::collections::hash_map::Entry;
 use wasmtime::Result;
 use wasmtime::component::{Linker, Resource};
@@ -101,26 +102,39 @@ pub(crate) fn is_hop_by_hop(name: &HeaderName) -> bool {
     IGNORED.contains(name)
 }
 
+/// A guest's header value without the spaces around it. Django, for example, starts each `Set-Cookie` with one.
+pub(super) fn trim(value: Vec<u8>) -> Vec<u8> {
+    match trimmed(&value) {
+        inner if inner.len() < value.len() => inner.to_vec(),
+        _ => value,
+    }
+}
+
+/// A guest's headers without those that are ignored, and with trimmed values.
+pub(super) fn accepted(entries: Vec<(String, Vec<u8>)>) -> Vec<(String, Vec<u8>)> {
+    let kept = entries.into_iter().filter(|(name, _)| !is_ignored(name));
+    kept.map(|(name, value)| (name, trim(value))).collect()
+}
+
 fn sets(l: &mut Linker<Data>) -> Result<()> {
     wrap_sync!(l, TYPES, "[constructor]fields", |d| {
         let made = HostFields::new(&mut d.http())?;
         Ok((counted(d, made)?,))
     });
     wrap_sync!(l, TYPES, "[static]fields.from-list", |d, entries: Vec<(String, Vec<u8>)>| {
-        let entries = entries.into_iter().filter(|(name, _)| !is_ignored(name)).collect();
-        Ok((match HostFields::from_list(&mut d.http(), entries) {
+        Ok((match HostFields::from_list(&mut d.http(), accepted(entries)) {
             Ok(made) => check_size(d, made.rep()).and_then(|()| counted(d, made)).map(Ok)?,
             Err(e) => Err(types::Host::convert_header_error(&mut d.http(), e)?),
         },))
     });
     wrap_sync!(l, TYPES, "[method]fields.set", |d, fields: Fields, name: String, values: Vec<Vec<u8>>| {
-        let handle = fields.rep();
+        let (handle, values) = (fields.rep(), values.into_iter().map(trim).collect());
         let done =
             if is_ignored(&name) { Ok(()) } else { HostFields::set(&mut d.http(), fields, name, values) };
         added(d, handle, done)
     });
     wrap_sync!(l, TYPES, "[method]fields.append", |d, fields: Fields, name: String, value: Vec<u8>| {
-        let handle = fields.rep();
+        let (handle, value) = (fields.rep(), trim(value));
         let done =
             if is_ignored(&name) { Ok(()) } else { HostFields::append(&mut d.http(), fields, name, value) };
         added(d, handle, done)

@@ -44,6 +44,11 @@ impl Follower {
         Ok(Follower { feed, changes, messages: topics.reader(), _topics: topics, results, phase })
     }
 
+    /// Follows the queries with the parameters that this plan has for them.
+    pub(crate) fn switch_queries(&mut self, hub: &Hub, plan: &Plan) -> Result<(), Close> {
+        self.results.switch(hub, plan)
+    }
+
     /// Waits until there is something to send. Cancel-safe.
     pub(crate) async fn ready(&mut self) {
         match self.phase {

@@ -3,6 +3,7 @@
 use super::changes::{Changes, Subscription};
 use super::channel::{Channel, MAX_AGE};
 use super::context::Context;
+use super::expiring;
 use super::feed::Feed;
 use super::query::LiveQuery;
 use super::rhythm::Rhythm;
@@ -45,6 +46,13 @@ pub(crate) struct Hub {
     /// Started on first use, because a module that only listens needs no datastore.
     change_task: OnceCell<AbortOnDropHandle<()>>,
     _message_task: AbortOnDropHandle<()>,
+}
+
+/// The values that one connection rechecks. Dropping it ends the watches.
+#[derive(Default)]
+pub(crate) struct Watches {
+    subscriptions: Vec<Subscription>,
+    expiring: Vec<AbortOnDropHandle<()>>,
 }
 
 /// Where messages of the bus go.
@@ -148,27 +156,28 @@ impl Hub {
     }
 
     /// Signals `wake` whenever a value that the plan rechecks has changed.
-    pub(crate) async fn watch(
-        &self,
-        plan: &Plan,
-        wake: &Arc<Notify>,
-    ) -> Result<Vec<Subscription>, SessionError> {
-        let mut subscriptions = Vec::with_capacity(plan.recheck.len());
+    pub(crate) async fn watch(&self, plan: &Plan, wake: &Arc<Notify>) -> Result<Watches, SessionError> {
+        let mut watches = Watches::default();
         for (kind, key, entry) in &plan.recheck {
             self.start_changes().await?;
+            if *kind == Kind::EXPIRING {
+                let task = expiring::watch(self.context.clone(), &self.changes, key.clone(), wake.clone());
+                watches.expiring.push(task.await?);
+                continue;
+            }
             let entry = entry.as_ref().and_then(|entry| match kind {
                 Kind::List => Some(entry.parse::<Position>().ok()?.bytes().clone()),
                 _ => Some(Bytes::from(entry.clone())),
             });
             let wake = wake.clone();
-            subscriptions.push(self.changes.subscribe(*kind, key.as_bytes(), false, move |notice| {
+            watches.subscriptions.push(self.changes.subscribe(*kind, key.as_bytes(), false, move |notice| {
                 let changed = notice.map(|notice| &notice.change.entries).filter(|all| !all.is_empty());
                 if changed.zip(entry.as_ref()).is_none_or(|(changed, entry)| changed.contains(entry)) {
                     wake.notify_one();
                 }
             }));
         }
-        Ok(subscriptions)
+        Ok(watches)
     }
 }
 

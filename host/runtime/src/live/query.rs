@@ -77,10 +77,23 @@ async fn follow(context: &Context, statement: &Arc<Statement>, latest: &watch::S
             Err(SessionError::Invalid(_)) if was_reloaded => {
                 Close::new(Close::RESTART, "the module's tables have changed; reconnect")
             }
+            Err(SessionError::Invalid(error)) => refuse(context, error),
             Err(error) => error.into(),
         };
         latest.send_replace(Some(Err(close)));
         sleep(RETRY_INTERVAL).await;
+    }
+}
+
+/// Logs why a query has failed. The client is not told, because the reason can quote the query.
+fn refuse(context: &Context, error: String) -> Close {
+    let grant = context.grant.load();
+    if grant.may_log(&[&error]) {
+        tracing::warn!(module = grant.name(), error, "a live query failed");
+    }
+    match Close::from(SessionError::Invalid(error)).code {
+        Close::TOO_LARGE => Close::new(Close::TOO_LARGE, "the result of a live query is too large"),
+        code => Close::new(code, "a live query failed; the node's log has the reason"),
     }
 }
 

@@ -5,6 +5,7 @@ use super::hub::Hub;
 use super::query::{Latest, LiveQuery, numbered};
 use super::transport::Transport;
 use crate::session::live::Plan;
+use bytes::Bytes;
 use futures_util::future::select_all;
 use numax_limits::Reservation;
 use std::sync::Arc;
@@ -15,7 +16,8 @@ pub(super) struct Results(Vec<Followed>);
 
 struct Followed {
     latest: watch::Receiver<Latest>,
-    has_sent: bool,
+    /// The result that the client has.
+    sent: Option<Bytes>,
     _query: Arc<LiveQuery>,
     /// For the connection's copy of the statement, and its share of the query's task.
     _memory: Reservation,
@@ -29,14 +31,21 @@ impl Results {
         let mut followed = Vec::with_capacity(plan.queries.len());
         for statement in &plan.queries {
             let (_memory, query) = (hub.reserve(QUERY_BYTES + statement.bytes())?, hub.query(statement));
-            followed.push(Followed { latest: query.subscribe(), has_sent: false, _query: query, _memory });
+            followed.push(Followed { latest: query.subscribe(), sent: None, _query: query, _memory });
         }
         Ok(Results(followed))
     }
 
+    /// Changes to the same queries with other parameters. The client gets only the results that differ from those it has.
+    pub(super) fn switch(&mut self, hub: &Hub, plan: &Plan) -> Result<(), Close> {
+        let previous = std::mem::replace(self, Results::new(hub, plan)?);
+        self.0.iter_mut().zip(previous.0).for_each(|(followed, previous)| followed.sent = previous.sent);
+        Ok(())
+    }
+
     /// Whether the client has a result of every query.
     pub(super) fn is_complete(&self) -> bool {
-        self.0.iter().all(|followed| followed.has_sent)
+        self.0.iter().all(|followed| followed.sent.is_some())
     }
 
     /// Waits until there is a result to send. Cancel-safe.
@@ -62,8 +71,10 @@ impl Results {
                 continue;
             }
             let Some(event) = followed.latest.borrow_and_update().clone() else { continue };
-            client.send_event(numbered(&hub.context, event?, number)?, None).await?;
-            followed.has_sent = true;
+            let event = event?;
+            if followed.sent.replace(event.clone()).is_none_or(|sent| sent != event) {
+                client.send_event(numbered(&hub.context, event, number)?, None).await?;
+            }
         }
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Sends a stored file in the place of a guest's response body.
 
 use super::reply::plain;
-use crate::session::blobs::Offer;
+use crate::session::blobs::{Offer, entity_tag};
 use bytes::Bytes;
 use http::header::{self, HeaderName};
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
@@ -23,9 +23,11 @@ const CONDITIONS: [HeaderName; 4] =
     [header::RANGE, header::IF_RANGE, header::IF_MATCH, header::IF_NONE_MATCH];
 
 /// The response headers that describe the file. The guest's are dropped.
-const REPLACED: [HeaderName; 8] = [
+const REPLACED: [HeaderName; 9] = [
     header::ACCEPT_RANGES,
     header::CONTENT_DISPOSITION,
+    // Compression middleware sets it for the guest's own body.
+    header::CONTENT_ENCODING,
     header::CONTENT_LENGTH,
     header::CONTENT_RANGE,
     header::CONTENT_TYPE,
@@ -33,6 +35,10 @@ const REPLACED: [HeaderName; 8] = [
     header::LAST_MODIFIED,
     header::X_CONTENT_TYPE_OPTIONS,
 ];
+
+/// The response headers that let a cache keep the file.
+const CACHING: [HeaderName; 3] =
+    [header::CACHE_CONTROL, header::EXPIRES, HeaderName::from_static("cdn-cache-control")];
 
 /// What `filename*` escapes (RFC 8187).
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
@@ -100,10 +106,10 @@ impl Download {
             (header::CACHE_CONTROL, HeaderValue::from_static("private, no-cache")),
         ];
         // An uploaded page or SVG image must not run scripts in the app's origin. Browsers do not show a PDF in a sandbox.
-        if offer.inline && offer.manifest.content_type != "application/pdf" {
+        if offer.inline && !is_pdf(&offer.manifest.content_type) {
             defaults.push((header::CONTENT_SECURITY_POLICY, HeaderValue::from_static("sandbox")));
         }
-        let kind = HeaderValue::from_str(&offer.manifest.content_type)
+        let kind = HeaderValue::from_str(offer.manifest.content_type.trim_ascii())
             .unwrap_or(HeaderValue::from_static("application/octet-stream"));
         let Conditions { headers: conditions, is_head } = self.conditions;
         let mut response = match files::send(Stored(Arc::new(offer)), kind, conditions, is_head, readers)
@@ -112,6 +118,13 @@ impl Download {
             Ok(response) => response.map(|body| body.map_err(|_| Error::HttpProtocolError).boxed_unsync()),
             Err(error) => return Ok(unreadable(&error)),
         };
+        // A cache must not keep a 412 or 416 in the place of the file.
+        if response.status().is_client_error() {
+            for name in CACHING {
+                headers.remove(name);
+            }
+            defaults.insert(0, (header::CACHE_CONTROL, HeaderValue::from_static("no-store")));
+        }
         defaults.extend(response.headers().iter().map(|(name, value)| (name.clone(), value.clone())));
         for (name, value) in defaults {
             if !headers.contains_key(&name) {
@@ -128,10 +141,13 @@ impl Download {
 /// Usually the file was replaced just after the guest had named it.
 fn unreadable(error: &io::Error) -> Response<WasiBody> {
     tracing::debug!(%error, "cannot send a file");
-    let mut response =
-        plain(StatusCode::SERVICE_UNAVAILABLE, "the file has just changed, or cannot be read; try again");
-    response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
-    response
+    plain(StatusCode::SERVICE_UNAVAILABLE, "the file has just changed, or cannot be read; try again")
+}
+
+/// Of several types with commas between them, browsers use the last.
+fn is_pdf(content_type: &str) -> bool {
+    let essence = content_type.split(';').next().unwrap_or_default();
+    essence.trim_ascii().eq_ignore_ascii_case("application/pdf") && !content_type.contains(',')
 }
 
 /// The `Content-Disposition` header (RFC 6266). The name may be a user's text.
@@ -158,7 +174,7 @@ impl Content for Stored {
     }
 
     fn etag(&self) -> String {
-        self.0.manifest.etag()
+        entity_tag(&self.0.manifest)
     }
 
     fn read(&self, bytes: &Range<u64>) -> io::Result<Bytes> {

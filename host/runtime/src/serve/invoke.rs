@@ -7,7 +7,8 @@ use super::config::HttpConfig;
 use super::failure::{FailureLog, is_generic, with_id};
 use super::heavy::{HeavyThreads, schedule};
 use super::instances::{Head, InstancePool, withdrawn};
-use super::reply::plain;
+use super::old_sdks;
+use super::reply::{invite_retry, plain};
 use crate::error::RunError;
 use crate::gate::Gate;
 use http::header::CONTENT_LENGTH;
@@ -15,7 +16,7 @@ use http::{Method, Request, Response, StatusCode, Uri};
 use http_body::Body;
 use http_body_util::BodyExt;
 use numax_http::Client;
-use numax_http::headers::{allows_body, content_length};
+use numax_http::headers::{allows_body, single_content_length};
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -154,7 +155,7 @@ impl Invoker {
     async fn release(
         &self,
         pool: &InstancePool,
-        Head { tag, written, gate, stderr, download, response }: Head,
+        Head { tag, written, gate, stderr, download, failed_call, response }: Head,
         mut running: Option<Running>,
         is_head: bool,
         failures: &FailureLog<'_>,
@@ -181,6 +182,12 @@ impl Invoker {
                 Err(mistake) => return Ok(failures.respond_to_mistake(&mistake)),
             };
         }
+        if let Some(call) = failed_call
+            && Box::pin(old_sdks::correct(&mut response, &call, is_head)).await
+            && let Some(mut running) = running.take()
+        {
+            running.ended = true;
+        }
         let status = response.status();
         if status.is_informational() {
             return Ok(plain(
@@ -195,11 +202,15 @@ impl Invoker {
             }
             response = with_id(response, id);
         }
-        if status == StatusCode::NO_CONTENT {
-            // A proxy might read the next response as this one's body (RFC 9110, 8.6).
+        if status == StatusCode::SERVICE_UNAVAILABLE {
+            invite_retry(response.headers_mut());
+        }
+        let (has_body, length) =
+            (!is_head && allows_body(status), single_content_length(response.headers_mut()));
+        // After a 204, a proxy might read the next response as its body. A 304 would say that the cached body is empty (RFC 9110, 8.6).
+        if status == StatusCode::NO_CONTENT || status == StatusCode::NOT_MODIFIED && length == Some(0) {
             response.headers_mut().remove(CONTENT_LENGTH);
         }
-        let (has_body, length) = (!is_head && allows_body(status), content_length(response.headers()));
         if has_body && length == Some(0) {
             wait_for_empty_body(response.body_mut(), &gate, self.config.timeout).await?;
         }

@@ -3,7 +3,7 @@
 use crate::error::{RunError, TooFewCopies};
 use crate::grant::{Cost, ModuleGrant};
 use bytes::Bytes;
-use http::{Response, StatusCode, header};
+use http::{HeaderMap, Response, StatusCode, header};
 use http_body_util::{BodyExt, Full};
 use numax_http::BodyError;
 use numax_policy::Capability;
@@ -25,8 +25,16 @@ pub(super) fn plain(status: StatusCode, text: &str) -> Response<WasiBody> {
     response.headers_mut().insert(header::CONTENT_TYPE, kind);
     if status == StatusCode::SERVICE_UNAVAILABLE {
         response.extensions_mut().insert(Passing);
+        invite_retry(response.headers_mut());
     }
     response
+}
+
+/// Adds `Retry-After` to the headers of a 503, unless they have it or are full.
+pub(super) fn invite_retry(headers: &mut HeaderMap) {
+    if let Ok(entry) = headers.try_entry(header::RETRY_AFTER) {
+        let _ = entry.or_try_insert(header::HeaderValue::from_static("1"));
+    }
 }
 
 /// Marks a 503 that is not a guest's.
@@ -73,19 +81,14 @@ pub(super) fn failed(error: &RunError) -> Response<WasiBody> {
             plain(StatusCode::GATEWAY_TIMEOUT, &error.to_string())
         }
         RunError::Copies(TooFewCopies::Refused { .. }) => {
-            let mut response = plain(StatusCode::SERVICE_UNAVAILABLE, &error.to_string());
-            response.headers_mut().insert(header::RETRY_AFTER, header::HeaderValue::from_static("1"));
-            response
+            plain(StatusCode::SERVICE_UNAVAILABLE, &error.to_string())
         }
         RunError::Denied(_) => plain(StatusCode::FORBIDDEN, "denied"),
         // It has files alone.
         RunError::NoExport { .. } => plain(StatusCode::NOT_FOUND, "there is no such file"),
         RunError::Late(_) => plain(StatusCode::GATEWAY_TIMEOUT, "the module took too long"),
         RunError::Busy(_) => {
-            let mut response =
-                plain(StatusCode::SERVICE_UNAVAILABLE, "the module is at capacity on this node; try again");
-            response.headers_mut().insert(header::RETRY_AFTER, header::HeaderValue::from_static("1"));
-            response
+            plain(StatusCode::SERVICE_UNAVAILABLE, "the module is at capacity on this node; try again")
         }
         _ => plain(StatusCode::INTERNAL_SERVER_ERROR, "the module failed"),
     }

@@ -17,6 +17,12 @@ const MAX_UPLOADS: usize = 16;
 /// Files that one request may offer. Its response names one of them.
 const MAX_OFFERS: usize = 16;
 
+/// The entity tag that guests and clients see. It covers the media type too, because a 304 does not correct a cached type.
+pub(crate) fn entity_tag(file: &Manifest) -> String {
+    let hash = blake3::Hasher::new().update(&file.hash).update(file.content_type.as_bytes()).finalize();
+    Manifest::etag_of(hash.as_bytes())
+}
+
 /// What a session holds for `numax:runtime/blobs`.
 #[derive(Default)]
 pub(crate) struct Blobs {

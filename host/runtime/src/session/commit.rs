@@ -138,8 +138,15 @@ impl Session {
         let room = self.room_to_commit(measures).await;
         let room = room.map_err(|error| self.stopped(&error.to_string()))?;
         self.keep_outbox_memory();
-        let Some(open) = &self.open else { return Ok(()) };
-        let committed = open.replica.commit_then(batch, holding(held, room)).await;
+        let Some(open) = &mut self.open else { return Ok(()) };
+        let increments = open.increments.submit();
+        let then = move |ticket: &CommitTicket| {
+            if let Some(increments) = increments {
+                increments.committed();
+            }
+            room(ticket);
+        };
+        let committed = open.replica.commit_then(batch, holding(held, then)).await;
         match committed {
             Ok(ticket) => {
                 self.gate.reach(ticket.position);

@@ -48,10 +48,11 @@ impl Plan {
         !self.follow.is_empty() || !self.queries.is_empty() || !self.topics.is_empty()
     }
 
-    /// Whether both plans send the same data, so that an open connection can change from one to the other.
+    /// Whether an open connection can change from one plan to the other. The parameters of their queries may differ.
     pub(crate) fn is_compatible(&self, other: &Plan) -> bool {
-        (&self.follow, &self.initial, &self.queries, &self.topics, self.send)
-            == (&other.follow, &other.initial, &other.queries, &other.topics, other.send)
+        (&self.follow, &self.initial, &self.topics, self.send)
+            == (&other.follow, &other.initial, &other.topics, other.send)
+            && self.queries.iter().map(|query| &query.text).eq(other.queries.iter().map(|query| &query.text))
             && self.edit.as_ref().map(|edit| &edit.key) == other.edit.as_ref().map(|edit| &edit.key)
     }
 

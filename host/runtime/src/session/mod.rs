@@ -10,6 +10,7 @@ pub(crate) mod blobs;
 mod claims;
 mod commit;
 pub(crate) mod cron;
+pub(crate) mod failed_call;
 mod holding;
 pub(crate) mod live;
 mod memory;
@@ -34,6 +35,7 @@ use crate::grant::CallCounts;
 use crate::grant::deadlocks::Exclusive;
 use numax_crdt::Key;
 use numax_crdt::limits::RESERVED_PREFIX;
+use numax_expiry::TurnIncrements;
 use numax_limits::{CpuMeter, Reservation, Role, Size};
 use numax_os::process::thread_time;
 use numax_policy::{Capability, KeyPattern, Subject, Values};
@@ -90,6 +92,7 @@ pub struct Session {
     /// The `live` calls of the current request.
     pub(crate) live: live::PlanSlot,
     pub(crate) blobs: blobs::Blobs,
+    pub(crate) failed_call: failed_call::LastFailedCall,
     /// The client of the current request.
     pub(crate) client: Option<IpAddr>,
     /// A call has answered `unavailable`: what the guest does now is not its fault.
@@ -107,6 +110,8 @@ struct Open {
     replica: Replica,
     reader: Reader,
     draft: Draft,
+    /// What the draft adds to expiring counters. Other turns see it before the commit.
+    increments: TurnIncrements,
 }
 
 impl Session {
@@ -137,6 +142,7 @@ impl Session {
             registrations: None,
             live: live::PlanSlot::default(),
             blobs: blobs::Blobs::default(),
+            failed_call: failed_call::LastFailedCall::default(),
             client: None,
             was_unavailable: false,
             lost: None,
@@ -178,6 +184,7 @@ impl Session {
         self.lost.take_if(|why| *why == Lost::NoMemory);
         if let Some(open) = &mut self.open {
             open.draft.rollback();
+            open.increments.rollback();
         }
     }
 
@@ -196,6 +203,7 @@ impl Session {
     /// The guest gets this error, and nothing of what its call has collected.
     pub(crate) fn note(&mut self, error: &SessionError) {
         self.answer.0.resize(0);
+        self.failed_call.note(error);
         self.was_unavailable |= matches!(error, SessionError::Unavailable(_));
     }
 
@@ -216,7 +224,8 @@ impl Session {
             self.gate.follow(replica.durable());
             let reader = replica.reader();
             let draft = Draft::new(reader.clone(), self.writer);
-            self.open = Some(Open { replica, reader, draft });
+            let increments = TurnIncrements::new(self.node.increments.clone());
+            self.open = Some(Open { replica, reader, draft, increments });
         }
         self.open.as_mut().ok_or_else(|| SessionError::Unavailable("no datastore".to_owned()))
     }
@@ -300,14 +309,23 @@ impl Session {
 
     /// Runs a step on the draft. Rows that are not in memory are loaded on a blocking thread and the step is repeated,
     /// so a step must change nothing before its last read; that is the draft's own promise.
-    pub(crate) async fn step<R>(
+    pub(crate) fn step<R>(
         &mut self,
         mut step: impl FnMut(&mut Draft) -> Result<R, DraftError>,
+    ) -> impl Future<Output = Result<R, SessionError>> {
+        self.step_with_increments(move |draft, _| step(draft))
+    }
+
+    /// The same for a step on an expiring counter.
+    pub(crate) async fn step_with_increments<R>(
+        &mut self,
+        mut step: impl FnMut(&mut Draft, &mut TurnIncrements) -> Result<R, DraftError>,
     ) -> Result<R, SessionError> {
         let mark = self.begin_step().await?;
         let result = async {
             loop {
-                match step(&mut self.open().await?.draft) {
+                let open = self.open().await?;
+                match step(&mut open.draft, &mut open.increments) {
                     Ok(done) => return Ok(done),
                     Err(error) => self.prepare_retry(error).await?,
                 }

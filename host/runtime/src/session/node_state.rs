@@ -3,6 +3,7 @@
 use crate::grant::AllRows;
 use crate::grant::deadlocks::Waits;
 use crate::tables::Databases;
+use numax_expiry::OpenIncrements;
 use numax_limits::Pools;
 use std::sync::Arc;
 
@@ -11,6 +12,7 @@ pub(crate) struct NodeState {
     pub(crate) databases: Databases,
     pub(super) rows: Arc<AllRows>,
     pub(super) waits: Waits,
+    pub(super) increments: Arc<OpenIncrements>,
 }
 
 impl NodeState {
@@ -20,6 +22,7 @@ impl NodeState {
             databases: Databases::default(),
             rows: Arc::default(),
             waits: Waits::default(),
+            increments: Arc::default(),
         })
     }
 }

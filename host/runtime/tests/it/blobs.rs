@@ -94,12 +94,40 @@ async fn the_host_sends_a_file_with_ranges_and_conditions() {
 }
 
 #[tokio::test]
+async fn a_response_describes_the_file_as_it_is_stored_now() {
+    let node = Node::new();
+    let server = families(&node, "blobs-headers").await;
+    put(&server, "a", "application/octet-stream", b"<svg/>").await;
+    let first = get(server.addr(), "/blob/a?middleware").await.head;
+    assert_eq!(
+        (first.header("content-encoding"), first.header("cache-control")),
+        (None, Some("public, max-age=60"))
+    );
+    put(&server, "a", "image/svg+xml", b"<svg/>").await;
+    let cached = format!("if-none-match: {}\r\n", first.header("etag").unwrap());
+    assert_eq!(
+        ask(server.addr(), "GET", "/blob/a", &cached).await.head.header("content-type"),
+        Some("image/svg+xml")
+    );
+    for (condition, status) in [("if-match: \"other\"\r\n", 412), ("range: bytes=9-\r\n", 416)] {
+        let head = ask(server.addr(), "GET", "/blob/a?middleware", condition).await.head;
+        assert_eq!((head.status, head.header("cache-control")), (status, Some("no-store")));
+    }
+    let head = ask(server.addr(), "HEAD", "/blob/a", "range: bytes=0-1\r\n").await.head;
+    assert_eq!((head.status, head.header("content-length")), (200, Some("6")));
+}
+
+#[tokio::test]
 async fn a_page_or_an_svg_image_cannot_run_scripts_and_a_file_name_stays_text() {
     let node = Node::new();
     let server = families(&node, "blobs-pages").await;
-    for (kind, policy) in
-        [("text/html", Some("sandbox")), ("image/svg+xml", Some("sandbox")), ("application/pdf", None)]
-    {
+    for (kind, policy) in [
+        ("text/html", Some("sandbox")),
+        ("image/svg+xml", Some("sandbox")),
+        ("application/pdf", None),
+        ("Application/PDF;charset=UTF-8", None),
+        ("application/pdf;a=b,text/html", Some("sandbox")),
+    ] {
         put(&server, "a", kind, b"<script>alert(1)</script>").await;
         assert_eq!(
             get(server.addr(), "/blob/a").await.head.header("content-disposition"),

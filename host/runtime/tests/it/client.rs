@@ -104,7 +104,7 @@ impl Client {
         loop {
             let line = self.line().await?;
             let Some((name, value)) = line.split_once(':') else { return Ok(fields) };
-            fields.push((name.to_ascii_lowercase(), value.trim().to_owned()));
+            fields.push((name.to_ascii_lowercase(), value.strip_prefix(' ').unwrap_or(value).to_owned()));
         }
     }
 
@@ -171,7 +171,7 @@ impl Client {
     async fn line(&mut self) -> Result<String, Cut> {
         let mut line = String::new();
         match self.stream.read_line(&mut line).await {
-            Ok(_) if line.ends_with('\n') => Ok(line.trim_end().to_owned()),
+            Ok(_) if line.ends_with('\n') => Ok(line.trim_end_matches(['\r', '\n']).to_owned()),
             _ => Err(Cut),
         }
     }

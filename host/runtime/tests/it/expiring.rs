@@ -41,3 +41,14 @@ async fn expiring_values_count_towards_the_storage_quota() {
     assert!(answers[0].is_null() && answers[19]["fails"] == "quota", "{answers:?}");
     told!(&server, ["expiring.remove", "0"] => null, ["expiring.get", "0"] => null);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn concurrent_requests_get_distinct_totals() {
+    let node = Node::new();
+    let server = families(&node, "expiring-burst").await;
+    let increment = || tell(&server, json!([["expiring.increment", "k", 1, 315_360_000_000_u64]]));
+    let answers = futures_util::future::join_all((0..100).map(|_| increment())).await;
+    let mut totals = Vec::from_iter(answers.iter().map(|answer| answer[0].as_u64().unwrap()));
+    totals.sort_unstable();
+    assert_eq!(totals, Vec::from_iter(1..=100));
+}

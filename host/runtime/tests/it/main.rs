@@ -13,6 +13,7 @@ mod denials;
 mod deterministic;
 mod docs;
 mod engines;
+mod error_responses;
 mod events;
 mod eviction;
 mod expiring;

@@ -64,6 +64,9 @@ async fn both_paths_give_the_same_responses() {
         ("HEAD", "/bytes?length=5", "", 200),
         ("HEAD", "/bytes", "x-reply: content-length=7\r\n", 200),
         ("GET", "/bytes?status=304", "x-reply: content-length=7\r\n", 304),
+        ("HEAD", "/bytes", "", 200),
+        ("GET", "/bytes?status=304", "", 304),
+        ("GET", "/bytes?length=2", "x-reply: content-length=2\r\nx-reply: content-length=2\r\n", 200),
         ("GET", "/stream?count=a", "", 200),
         ("GET", "/bytes?status=404&count=a", "", 404),
         ("GET", "/bytes?status=100", "", 502),
@@ -79,6 +82,7 @@ async fn both_paths_give_the_same_responses() {
         for (method, target, headers, status) in requests {
             let response = ask(server.addr(), method, target, headers).await;
             assert_eq!(response.status(), status, "{target} with {first_body}");
+            assert_eq!(response.head.header("retry-after"), (status == 503).then_some("1"));
             responses.push(comparable(response));
         }
         assert_eq!(get(server.addr(), "/trap?count=never").await.status(), 500);
@@ -87,6 +91,20 @@ async fn both_paths_give_the_same_responses() {
     }
     for (through_wasi, in_one_call) in all[0].iter().zip(&all[1]) {
         assert_eq!(through_wasi, in_one_call);
+    }
+}
+
+#[tokio::test]
+async fn header_values_are_trimmed_and_a_length_is_sent_once() {
+    for first_body in PATHS {
+        let node = Node::new();
+        let server = serve(&node, Guest::Ordinary, "one-call-trim", first_body).await;
+        let mut client = Client::connect(server.addr()).await;
+        let replies = "x-reply: content-length=2\r\n".repeat(2);
+        client.send(format!("GET /spaces HTTP/1.1\r\nhost: test\r\n{replies}\r\n")).await;
+        let headers = client.answer().await.unwrap().head.headers;
+        let values = |name| Vec::from_iter(headers.iter().filter(|it| it.0 == name).map(|it| &*it.1));
+        assert_eq!((values("set-cookie").first(), values("content-length")), (Some(&"a=b c"), vec!["2"]));
     }
 }
 

@@ -20,7 +20,7 @@ type Metadata struct {
 	Size uint64
 	// The media type, such as `image/png`.
 	ContentType string
-	// Identifies the content. The `ETag` header has this text in quotes.
+	// Identifies the content and its type. The `ETag` header has this text in quotes.
 	Etag string
 }
 

@@ -2,7 +2,7 @@
 
 use super::TYPES;
 use crate::instance::Data;
-use crate::linker::headers::{WORD, check_size, counted, is_ignored};
+use crate::linker::headers::{WORD, accepted, check_size, counted, is_ignored, trim};
 use crate::linker::wrap::wrap_sync;
 use wasmtime::Result;
 use wasmtime::component::{Linker, Resource};
@@ -38,20 +38,19 @@ fn fields(l: &mut Linker<Data>) -> Result<()> {
         Ok((counted(d, made)?,))
     });
     wrap_sync!(l, TYPES, "[static]fields.from-list", |d, entries: Vec<(String, Vec<u8>)>| {
-        let entries = entries.into_iter().filter(|(name, _)| !is_ignored(name)).collect();
-        Ok((match HostFields::from_list(&mut d.http(), entries) {
+        Ok((match HostFields::from_list(&mut d.http(), accepted(entries)) {
             Ok(made) => check_size(d, made.rep()).and_then(|()| counted(d, made)).map(Ok)?,
             Err(error) => Err(error.downcast()?),
         },))
     });
     wrap_sync!(l, TYPES, "[method]fields.set", |d, fields: Fields, name: String, values: Vec<Vec<u8>>| {
-        let handle = fields.rep();
+        let (handle, values) = (fields.rep(), values.into_iter().map(trim).collect());
         let done =
             if is_ignored(&name) { Ok(()) } else { HostFields::set(&mut d.http(), fields, name, values) };
         changed(d, handle, done)
     });
     wrap_sync!(l, TYPES, "[method]fields.append", |d, fields: Fields, name: String, value: Vec<u8>| {
-        let handle = fields.rep();
+        let (handle, value) = (fields.rep(), trim(value));
         let done =
             if is_ignored(&name) { Ok(()) } else { HostFields::append(&mut d.http(), fields, name, value) };
         changed(d, handle, done)

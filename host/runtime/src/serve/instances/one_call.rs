@@ -13,7 +13,7 @@ use http::header::{CONTENT_LENGTH, HOST};
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode};
 use http_body_util::{BodyExt, StreamBody};
 use numax_http::Client;
-use numax_http::headers::{allows_body, content_length};
+use numax_http::headers::{allows_body, content_length, trimmed};
 use numax_limits::Reservation;
 use std::sync::atomic::Ordering::Relaxed;
 use wasmtime::{Result, Store, format_err};
@@ -108,7 +108,7 @@ fn response(data: &Data, status: u16, lines: Bytes, body: Vec<u8>) -> Result<Res
 fn headers(data: &Data, lines: &Bytes) -> Result<HeaderMap> {
     let parse = |line: &[u8]| {
         let (name, value) = line.split_at(line.iter().position(|byte| *byte == b':')?);
-        let value = HeaderValue::from_maybe_shared(lines.slice_ref(value.get(1..)?.trim_ascii_start()));
+        let value = HeaderValue::from_maybe_shared(lines.slice_ref(trimmed(value.get(1..)?)));
         HeaderName::from_bytes(name).ok().zip(value.ok())
     };
     let lines = || lines.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());

@@ -1,7 +1,7 @@
 //! The task of one live connection. Rare steps are boxed, so that an idle task stays small.
 
 use super::guest::Guest;
-use crate::live::{Close, Editor, Follower, Hub, Subscription, Transport};
+use crate::live::{Close, Editor, Follower, Hub, Transport, Watches};
 use crate::serve::instances::InstancePool;
 use crate::session::live::Plan;
 use bytes::Bytes;
@@ -39,7 +39,7 @@ pub(super) struct Connection {
     /// Runs beside the connection, so that a slow guest or backend does not hold up its data.
     routine_recheck: Option<AbortOnDropHandle<Result<Option<Plan>, Close>>>,
     recheck_now: Arc<Notify>,
-    watched: Vec<Subscription>,
+    watched: Watches,
 }
 
 enum Role {
@@ -59,7 +59,7 @@ impl Connection {
             failed_rechecks: 0,
             routine_recheck: None,
             recheck_now: Arc::default(),
-            watched: Vec::new(),
+            watched: Watches::default(),
         }
     }
 
@@ -167,7 +167,7 @@ impl Connection {
     async fn watch(&mut self) -> Result<(), Close> {
         self.watched = self.hub.watch(&self.plan, &self.recheck_now).await?;
         // A value may have changed after the guest read it, and before it was watched.
-        if !self.watched.is_empty() {
+        if !self.plan.recheck.is_empty() {
             self.recheck_now.notify_one();
         }
         Ok(())
@@ -211,8 +211,12 @@ impl Connection {
         if !plan.is_compatible(&self.plan) {
             return Err(Close::new(Close::RESTART, "the module now sends other data; reconnect"));
         }
-        if let (Role::Editor(editor), Some(edit)) = (role, &plan.edit) {
-            editor.set_access(&self.hub, edit.clone(), client).await?;
+        match (role, &plan.edit) {
+            (Role::Editor(editor), Some(edit)) => editor.set_access(&self.hub, edit.clone(), client).await?,
+            (Role::Follower(follower), _) if plan.queries != self.plan.queries => {
+                follower.switch_queries(&self.hub, &plan)?;
+            }
+            _ => {}
         }
         if std::mem::replace(&mut self.plan, plan).recheck != self.plan.recheck {
             self.watch().await?;

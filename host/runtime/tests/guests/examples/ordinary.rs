@@ -19,6 +19,7 @@ fn handle(request: Request) -> Result {
         "/instance" => Body::from(requests.to_string()),
         "/bytes" => Body::from(vec![b'x'; request.query("length")?.unwrap_or(0)]),
         "/stream" => Body::stream(|out| (0..3).try_for_each(|n| writeln!(out, "{n}"))),
+        "/spaces" => Body::from("ok"),
         "/trap" => std::process::abort(),
         "/locked" => {
             numax::turn::lock_here("number")?;
@@ -30,6 +31,9 @@ fn handle(request: Request) -> Result {
     };
     let mut response = Response::new(body);
     *response.status_mut() = request.query::<u16>("status")?.unwrap_or(200).try_into()?;
+    if request.uri().path() == "/spaces" {
+        response.headers_mut().insert("set-cookie", " \ta=b c \t".parse()?);
+    }
     for value in request.headers().get_all("x-reply") {
         let (name, value) = value.to_str()?.split_once('=').ok_or("no name")?;
         response.headers_mut().append(name.parse::<numax::http::HeaderName>()?, value.parse()?);

@@ -2,7 +2,7 @@
 
 use super::client::{Connection, UPGRADE, open};
 use crate::client::get;
-use crate::families::FAMILIES;
+use crate::families::{FAMILIES, tell, told};
 use crate::guests::Guest;
 use crate::node::{Elsewhere, Node, engine, key, load_with, soon};
 use crate::server::{Server, serve};
@@ -144,4 +144,39 @@ async fn a_live_query_moves_to_the_tables_of_a_new_version_or_closes() {
     assert_eq!(client.event().await, title("moved"));
     reload(second, "");
     assert_eq!(client.closed().await.0, 1012);
+}
+
+async fn log_in(server: &Server, ttl_ms: u64) {
+    told!(server, ["expiring.set", "session", "ada", ttl_ms] => null);
+}
+
+#[tokio::test]
+async fn a_repeated_request_switches_a_query_to_its_new_parameters() {
+    let node = Node::new();
+    let server = serve(&node, module("live-sql-switch", NOTES)).await;
+    log_in(&server, 600_000).await;
+    let mut client = open(&server, "session", "").await.ready().await;
+    // The result for 1 equals that for 0, so it is not sent.
+    told!(&server, ["counters.increment", "n", 1] => null);
+    for tens in 1..=2 {
+        told!(&server, ["counters.increment", "n", 10] => null);
+        assert_eq!(client.event().await, json!({ "query": 0, "result": [{ "tens": tens }] }));
+    }
+}
+
+#[tokio::test]
+async fn a_connection_ends_when_its_session_is_removed_or_expires() {
+    let node = Node::new();
+    let server = serve(&node, module("live-session", NOTES)).await;
+    log_in(&server, 600_000).await;
+    let mut client = open(&server, "session?extend", "").await.ready().await;
+    told!(&server, ["expiring.remove", "session"] => null);
+    assert_eq!(client.closed().await.0, 4401);
+    assert_eq!(node.counter("extended"), 2, "the request, and its repetition after the connection opened");
+
+    log_in(&server, 600_000).await;
+    let mut client = open(&server, "session", "").await.ready().await;
+    // Nothing removes expired rows on this node.
+    log_in(&server, 200).await;
+    assert_eq!(client.closed().await.0, 4401);
 }

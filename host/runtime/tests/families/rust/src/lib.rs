@@ -4,6 +4,7 @@
 mod play;
 
 use numax::http::{Body, HttpError, IntoResponse as _, Json, Request, RequestExt as _, Result};
+use numax::{Counter, Error, expiring};
 use numax::{Counters, Doc, Docs, Lists, Maps, PnCounters, Registers, Set, Sets, blobs, follow, live, sql};
 use serde_json::Value;
 
@@ -54,6 +55,32 @@ fn follow_queries(request: &Request) -> Result {
     Ok("rust".into_response())
 }
 
+/// A feed that needs a session, and extends it with `?extend`. Its query has the counter `n` as its parameter.
+fn follow_in_session(request: &Request) -> Result {
+    let user = expiring::get("session")?.ok_or(HttpError(401, "log in"))?;
+    if request.query::<String>("extend")?.is_some() {
+        expiring::set("session", &*user.text(), std::time::Duration::from_secs(600))?;
+        Counter("extended").increment(1)?;
+    }
+    live::recheck(expiring::Key("session"), None)?;
+    live::recheck(Counter("n"), None)?;
+    sql::follow("SELECT ? / 10 AS tens", (Counter("n").get()?,))?;
+    Ok("rust".into_response())
+}
+
+/// Responds to an error as this SDK does, as the `old` ones did, or with a text of its own.
+fn respond_to(error: Option<Error>, how: &str) -> Result {
+    let error = error.ok_or("the call has succeeded")?;
+    Ok(match (how, &error) {
+        ("old", Error::Invalid(what)) => {
+            (400, format!("invalid: {}\n", what.split_once("query: ").ok_or("no cause")?.1)).into_response()
+        }
+        ("old", _) => (429, format!("{error}\n")).into_response(),
+        ("caught", _) => (400, error.to_string()).into_response(),
+        _ => return Err(error.into()),
+    })
+}
+
 fn file(key: &str, request: Request) -> Result {
     Ok(match request.method().as_str() {
         "PUT" => {
@@ -65,8 +92,13 @@ fn file(key: &str, request: Request) -> Result {
         "DELETE" => blobs::remove(key).map(|()| ().into_response())?,
         _ => {
             let inline = request.query::<String>("inline")?.is_some();
-            blobs::serve(key, blobs::ServeOptions { inline, filename: request.query("filename")? })?
-                .into_response()
+            let options = blobs::ServeOptions { inline, filename: request.query("filename")? };
+            let mut response = blobs::serve(key, options)?.into_response();
+            if request.query::<String>("middleware")?.is_some() {
+                response.headers_mut().insert("content-encoding", "gzip".parse()?);
+                response.headers_mut().insert("cache-control", "public, max-age=60".parse()?);
+            }
+            response
         }
     })
 }
@@ -92,6 +124,14 @@ fn handle(request: Request) -> Result {
         ["GET", "stream", key] => return stream(key),
         ["GET", "token"] => return with_token(&request),
         ["GET", "live", "sql"] => return follow_queries(&request),
+        ["GET", "live", "session"] => return follow_in_session(&request),
+        [_, "query", how] => {
+            let (statement, value) = (request.query::<String>("q")?, request.query::<String>("p")?);
+            return respond_to(sql::rows(statement.unwrap_or_default(), (value,)).err(), how);
+        }
+        ["GET", "flood", how] => {
+            return respond_to((0..100).find_map(|_| Counter("n").increment(1).err()), how);
+        }
         _ => {}
     }
     if request.method() == "GET" && request.uri().path().starts_with("/live/") {
