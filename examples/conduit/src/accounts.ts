@@ -1,6 +1,6 @@
 // Registration, login, settings, password resets and avatars.
 
-import { blob, claims, expiring, id, info, map, passwords, sql } from '@numax/sdk';
+import { blob, claims, expiring, id, info, map, passwords, sql, turn } from '@numax/sdk';
 import { Hono } from 'hono';
 import { type App, issueToken, signedIn } from './auth.ts';
 import { ApiError, readBody, text } from './input.ts';
@@ -54,14 +54,16 @@ accounts.post('/users', async (c) => {
 accounts.post('/users/login', async (c) => {
   const input = await readBody(c, 'user');
   const [email, password] = [emailAddress(input.email), text(input.password, 'password')];
-  const failures = expiring(`failed-logins:${info.clientAddress()}:${email}`);
-  if (failures.count(LOGIN_WINDOW) >= MAX_FAILED_LOGINS) throw new ApiError(429, 'credentials', 'were wrong too often; try again later');
+  // The attempt counts before the password is checked, so the limit also holds for requests that arrive at once.
+  const attempts = expiring(`failed-logins:${info.clientAddress()}:${email}`);
+  if (attempts.increment(1, LOGIN_WINDOW) > MAX_FAILED_LOGINS) throw new ApiError(429, 'credentials', 'were wrong too often; try again later');
+  // Without the commit, an exception would roll the count back.
+  turn.commit();
   const user = userByEmail(email);
   const hash = user && map(`user:${user}`).get('password')?.text();
-  if (user && hash && passwords.verify(password, hash)) return c.json(await session(user));
-  // An exception would roll the count back, so this returns the error.
-  failures.increment(1, LOGIN_WINDOW);
-  return c.json({ errors: { credentials: ['invalid'] } }, 401);
+  if (!(user && hash && passwords.verify(password, hash))) throw new ApiError(401, 'credentials', 'invalid');
+  attempts.remove();
+  return c.json(await session(user));
 });
 
 accounts.get('/user', async (c) => c.json(await session(signedIn(c))));

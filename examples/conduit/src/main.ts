@@ -17,7 +17,7 @@ app.onError((error, c) => {
   turn.rollback();
   if (error instanceof ApiError) return Response.json({ errors: { [error.field]: [error.message] } }, { status: error.status });
   console.error(error);
-  if (error instanceof NumaxError) return Response.json({ errors: { server: [error.detail] } }, { status: error.status });
+  if (error instanceof NumaxError) return Response.json({ errors: { server: [error.publicMessage] } }, { status: error.status });
   return c.json({ errors: { server: ['failed'] } }, 500);
 });
 

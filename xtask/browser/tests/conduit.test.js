@@ -87,6 +87,9 @@ test('accounts have unique names, a login limit and an avatar', withLogs(async (
   // A new window can begin between two guesses.
   while (guesses.at(-1) !== 429 && guesses.length < 11) guesses.push(await login('wrong'));
   assert.deepEqual(guesses.slice(-6), [401, 401, 401, 401, 401, 429]);
+  const guess = async () => (await api(0, 'POST /users/login', { user: { email: 'eve@example.com', password } })).status;
+  const burst = await Promise.all(Array.from({ length: 30 }, guess));
+  assert.ok(burst.filter((status) => status === 401).length <= 10, `at most five in each of two windows: ${burst}`);
 
   const image = randomBytes(3_000_000);
   const upload = (type) => fetch(`${cluster.urls[0]}/api/user/avatar`, { method: 'PUT', body: image, headers: { authorization: `Token ${token}`, 'content-type': type } });
