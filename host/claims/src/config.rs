@@ -94,6 +94,8 @@ pub enum Planted {
     EvictWithoutAsking,
     /// A voter uses a changed list without catching up with the previous one.
     NewListAtOnce,
+    /// A mark counts before a majority stores it.
+    MarkCountsAtOnce,
 }
 
 /// The settings of one run of one node.

@@ -77,12 +77,12 @@ pub enum Effect {
 /// How a claim or an eviction has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// The owner has the key. A majority of the voters stores this batch, which holds the mark.
+    /// The owner has the key. A majority of the voters stores the mark. They also store this batch, which confirms the mark, unless the voters were lost in the last round.
     Won(Dot),
     /// Another owner has the key. For an eviction: the attempt was won, and stays.
     Taken,
     /// The attempt is removed.
     Evicted,
-    /// There is no result, for this reason. A claim may still be marked as won.
+    /// There is no result, for this reason. A claim may still have won.
     Unavailable(String),
 }

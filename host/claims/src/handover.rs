@@ -28,7 +28,7 @@ impl Handover {
     /// See [`DraftError`], as for every function here.
     pub fn begin(draft: &mut Draft, key: &Key, from: &str, to: &str) -> Result<Self, DraftError> {
         let mut won = rows::read(draft, key)?;
-        won.retain(|entry| entry.won && (entry.owner == from || entry.owner == to));
+        won.retain(|entry| entry.marked && (entry.owner == from || entry.owner == to));
         won.iter().try_for_each(|entry| set_owner(draft, key, entry, to))?;
         let moved = won.iter().map(|entry| entry.id).collect();
         Ok(Self { key: key.clone(), from: from.to_owned(), to: to.to_owned(), moved })
@@ -47,7 +47,8 @@ impl Handover {
         // A vote that fails in its second round leaves a mark.
         let (failed, others): (Vec<_>, Vec<_>) =
             others.into_iter().partition(|entry| entry.owner == self.to && entry.node == node);
-        if !moved.iter().any(|entry| entry.won) || others.iter().any(|it| it.won && it.owner != self.from) {
+        if !moved.iter().any(|entry| entry.won) || others.iter().any(|it| it.marked && it.owner != self.from)
+        {
             return self.complete(draft);
         }
         rows::remove(draft, &self.key, &Vec::from_iter(failed.iter().map(|entry| entry.id)))?;

@@ -4,8 +4,9 @@
 //! simulator run the same code. [`rows`] defines what is stored, and [`Edit`] and [`Inspection`] carry out the effects that need a
 //! datastore.
 //!
-//! A claim takes two rounds. The claimant commits an *attempt*, and a majority of the voters must store it without holding an
-//! attempt of another owner. The claimant then commits a *mark*, and a majority must store that too. Attempts and marks are ordinary
+//! A claim takes three rounds. The claimant commits an *attempt*, and a majority of the voters must store it without holding an
+//! attempt of another owner. The claimant then commits a *mark*, and a majority must store that too. Last, it *confirms* the mark,
+//! which makes the owner visible, and waits until a majority stores the confirmation. Attempts and marks are ordinary
 //! replicated rows, so the messages here carry only questions and answers.
 //!
 //! No rule depends on a clock for its safety. Timeouts only decide when a node gives up or tries something else.

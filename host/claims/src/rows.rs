@@ -3,8 +3,11 @@
 //! ```text
 //! name    = attempt id (16 bytes) | 'a', 'm' or 'v'                  an attempt, its mark, or a veto against it
 //! attempt = deadline | time | node id (32 bytes) | owner             integers are varints; deadline 0 means none
-//! mark    = veto = deadline
+//! mark    = deadline | 2  or  deadline                               unconfirmed (format 2), or confirmed
+//! veto    = deadline
 //! ```
+//! A confirmed mark has the bytes that every mark had in format 1. Releases that know only that format ignore the last byte.
+//!
 //! A mark or a veto counts only beside its attempt. So the removal of an attempt also cancels a mark that is written concurrently.
 
 use std::collections::BTreeSet;
@@ -23,6 +26,9 @@ pub const MAX_TTL_MS: u64 = 3_650 * 86_400_000;
 pub(crate) const ATTEMPT: u8 = b'a';
 pub(crate) const MARK: u8 = b'm';
 pub(crate) const VETO: u8 = b'v';
+
+/// The format number that ends a mark until a majority has confirmed it.
+const UNCONFIRMED: u8 = 2;
 
 /// Names one attempt in the whole cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,7 +64,9 @@ pub struct Entry {
     pub time_ms: u64,
     /// When it is to be removed, in Unix milliseconds.
     pub expires_ms: Option<u64>,
-    /// Whether it has a mark.
+    /// Whether it has a mark, which may be unconfirmed. It may then have won, so it cannot be evicted.
+    pub marked: bool,
+    /// Whether its mark is confirmed. Only then does its owner count.
     pub won: bool,
     /// Whether a node has tried to evict it. A voter that holds the veto no longer votes for it.
     pub vetoed: bool,
@@ -77,13 +85,18 @@ impl Entry {
         out.into()
     }
 
+    /// The value of its mark before the confirmation.
+    pub(crate) fn unconfirmed_mark(&self) -> Bytes {
+        [&self.value(MARK)[..], &[UNCONFIRMED]].concat().into()
+    }
+
     fn parse(id: AttemptId, value: &[u8]) -> Option<Self> {
         const WHAT: &str = "claim";
         let mut reader = Reader::borrowing(value);
         let expires_ms = Some(reader.varint(WHAT).ok()?).filter(|ms| *ms > 0);
         let (time_ms, node) = (reader.varint(WHAT).ok()?, NodeId(reader.array(WHAT).ok()?));
         let owner = std::str::from_utf8(reader.bytes(WHAT, MAX_OWNER).ok()?).ok()?.to_owned();
-        Some(Self { id, owner, node, time_ms, expires_ms, won: false, vetoed: false })
+        Some(Self { id, owner, node, time_ms, expires_ms, marked: false, won: false, vetoed: false })
     }
 }
 
@@ -119,6 +132,15 @@ pub fn deadline(name: &[u8], value: &[u8]) -> Option<u64> {
     Reader::borrowing(value).varint("deadline").ok().filter(|ms| *ms > 0)
 }
 
+/// Whether a row is a mark that no majority has confirmed yet.
+#[must_use]
+pub fn is_unconfirmed_mark(name: &[u8], value: &[u8]) -> bool {
+    let mut reader = Reader::borrowing(value);
+    name.ends_with(&[MARK])
+        && reader.varint("deadline").is_ok()
+        && reader.array("format").ok() == Some([UNCONFIRMED])
+}
+
 /// Decodes all rows of a key, given as names and values in the order of the names. Rows of an unknown form are skipped.
 #[must_use]
 pub fn entries(rows: &[(Bytes, Bytes)]) -> Vec<Entry> {
@@ -127,7 +149,7 @@ pub fn entries(rows: &[(Bytes, Bytes)]) -> Vec<Entry> {
         let Some((id, part)) = AttemptId::parse(name) else { continue };
         match (part, entries.last_mut().filter(|entry| entry.id == id)) {
             (ATTEMPT, _) => entries.extend(Entry::parse(id, value)),
-            (MARK, Some(entry)) => entry.won = true,
+            (MARK, Some(entry)) => (entry.marked, entry.won) = (true, !is_unconfirmed_mark(name, value)),
             (VETO, Some(entry)) => entry.vetoed = true,
             _ => {}
         }
@@ -164,12 +186,12 @@ pub fn read(draft: &Draft, key: &Key) -> Result<Vec<Entry>, DraftError> {
     }
 }
 
-/// Removes the won claims of `owner`, and returns whether there was one. A call that ends with a miss can be repeated.
+/// Removes the marked attempts of `owner`, confirmed or not, and returns whether there was one. A call that ends with a miss can be repeated.
 ///
 /// # Errors
 /// See [`DraftError`].
 pub fn release(draft: &mut Draft, key: &Key, owner: &str) -> Result<bool, DraftError> {
-    let owned = read(draft, key)?.into_iter().filter(|entry| entry.won && entry.owner == owner);
+    let owned = read(draft, key)?.into_iter().filter(|entry| entry.marked && entry.owner == owner);
     let ids: Vec<AttemptId> = owned.map(|entry| entry.id).collect();
     remove(draft, key, &ids)?;
     Ok(!ids.is_empty())
@@ -196,6 +218,7 @@ mod tests {
             node: NodeId([7; 32]),
             time_ms: 5,
             expires_ms: Some(300),
+            marked: false,
             won: false,
             vetoed: false,
         }
@@ -215,11 +238,32 @@ mod tests {
     }
 
     #[test]
+    fn the_marks_of_format_2_keep_their_meaning() {
+        let bytes = |hex: &str| {
+            Bytes::from_iter(
+                (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()),
+            )
+        };
+        let lines = include_str!("../tests/rows-2.txt").lines().filter_map(|line| line.split_once(' '));
+        let rows = Vec::from_iter(lines.map(|(name, value)| (bytes(name), bytes(value))));
+        let found = entries(&rows);
+        assert_eq!(
+            found,
+            [Entry { marked: true, ..entry(1) }, Entry { marked: true, won: true, ..entry(2) }]
+        );
+        assert_eq!(won(&found[..1]), None);
+        assert_eq!((&rows[1].1, deadline(&rows[1].0, &rows[1].1)), (&entry(1).unconfirmed_mark(), Some(300)));
+    }
+
+    #[test]
     fn a_mark_counts_only_beside_its_attempt() {
         let junk = (Bytes::from_static(b"short"), Bytes::new());
         let rows = [row(1, ATTEMPT), row(1, VETO), row(2, MARK), row(3, ATTEMPT), row(3, MARK), junk];
         let found = entries(&rows);
-        assert_eq!(found, [Entry { vetoed: true, ..entry(1) }, Entry { won: true, ..entry(3) }]);
+        assert_eq!(
+            found,
+            [Entry { vetoed: true, ..entry(1) }, Entry { marked: true, won: true, ..entry(3) }]
+        );
         assert_eq!(won(&found).map(|entry| entry.id.number), Some(3));
     }
 }

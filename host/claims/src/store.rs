@@ -48,8 +48,19 @@ fn read_bindings(draft: &mut Draft) -> Result<Bindings, DraftError> {
 pub enum Edit {
     /// Adds an attempt.
     Attempt(Key, Entry),
-    /// Marks an attempt as won. The mark must depend on these batches, which are what its voters had applied.
-    Mark(Key, Entry, VersionVector),
+    /// Gives an attempt an unconfirmed mark.
+    Mark {
+        /// The key.
+        key: Key,
+        /// The attempt.
+        attempt: Entry,
+        /// What its voters had applied. The mark must depend on these batches.
+        after: VersionVector,
+        /// The attempt whose vote this one repeats. Nothing is written if that one was released or confirmed meanwhile.
+        repeats: Option<AttemptId>,
+    },
+    /// Confirms a mark. Nothing is written if the attempt was removed meanwhile.
+    Confirm(Key, Entry),
     /// Forbids voters to vote for an attempt.
     Veto(Key, Entry),
     /// Removes an attempt that no caller has won or can still win.
@@ -73,19 +84,29 @@ impl Edit {
     /// # Errors
     /// See [`DraftError`].
     pub fn apply(&self, reader: &numax_replica::Reader, draft: &mut Draft) -> Result<(), DraftError> {
-        let mut put = |key, entry: &Entry, part| {
+        let put = |draft: &mut Draft, key, entry: &Entry, part| {
             draft.named_put(Kind::CLAIMS, key, &entry.id.row(part), entry.value(part))
         };
+        let marked = |draft: &Draft, key, id: AttemptId| {
+            rows::read(draft, key).map(|all| all.into_iter().find(|it| it.id == id && it.marked))
+        };
         match self {
-            Self::Attempt(key, entry) => put(key, entry, ATTEMPT),
+            Self::Attempt(key, entry) => put(draft, key, entry, ATTEMPT),
             // The version vector that the protocol knows is ahead of the rows during a state transfer.
-            Self::Mark(_, _, after)
+            Self::Mark { after, .. }
                 if !after.iter().all(|(&origin, seq)| reader.has(Dot { origin, seq })) =>
             {
                 Err(DraftError::Unavailable("this node is still receiving the state of a peer".to_owned()))
             }
-            Self::Mark(key, entry, _) => put(key, entry, MARK),
-            Self::Veto(key, entry) => put(key, entry, VETO),
+            Self::Mark { key, repeats: Some(id), .. } if marked(draft, key, *id)?.is_none_or(|it| it.won) => {
+                Ok(())
+            }
+            Self::Mark { key, attempt, .. } => {
+                draft.named_put(Kind::CLAIMS, key, &attempt.id.row(MARK), attempt.unconfirmed_mark())
+            }
+            Self::Confirm(key, entry) if marked(draft, key, entry.id)?.is_none() => Ok(()),
+            Self::Confirm(key, entry) => put(draft, key, entry, MARK),
+            Self::Veto(key, entry) => put(draft, key, entry, VETO),
             Self::Discard(key, id) => rows::remove(draft, key, &[*id]),
             Self::Replace(key, ids) => rows::remove(draft, key, ids),
             Self::Bind { name, node, token } => {

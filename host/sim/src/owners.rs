@@ -36,6 +36,8 @@ pub struct Counts {
     pub unavailable: u64,
     /// Releases that removed a claim.
     pub released: u64,
+    /// Claims and attempts that the clean-up has removed after their `ttl`.
+    pub expired: u64,
     /// Vetoes, each of which begins an eviction.
     pub vetoes: u64,
     /// Completed catch-ups of voters.
@@ -52,10 +54,12 @@ pub(crate) struct Owners {
     pub(crate) last_call: u64,
     /// The results of the calls that have ended.
     pub(crate) results: BTreeMap<u64, numax_claims::Outcome>,
+    /// Whether a claimant has decided to write a mark.
+    pub(crate) has_begun_mark: bool,
     marks: BTreeMap<Dot, (Key, Entry)>,
-    /// Attempts whose caller got true.
+    /// Attempts whose caller got true, or that a node has reported as the key's owner.
     granted: BTreeSet<AttemptId>,
-    /// Attempts that their owner has released, or has replaced by a later claim.
+    /// Attempts that their owner has released or has replaced by a later claim, and those that have expired.
     given_up: BTreeSet<AttemptId>,
     /// Attempts that a node has removed because it took them for lost.
     discarded: BTreeSet<AttemptId>,
@@ -78,7 +82,7 @@ impl Owners {
         self.given_up.extend(ids);
     }
 
-    /// A mark is committed.
+    /// A mark, or its confirmation, is committed.
     pub(crate) fn mark(&mut self, batch: Dot, key: Key, entry: Entry) -> Result<(), String> {
         self.marks.insert(batch, (key.clone(), entry));
         let owners = BTreeSet::from_iter(
@@ -90,6 +94,11 @@ impl Owners {
     /// A caller gets true because of the mark in this batch.
     pub(crate) fn grant(&mut self, batch: Dot) -> Result<(), String> {
         let id = self.marks.get(&batch).ok_or_else(|| format!("{batch} holds no mark"))?.1.id;
+        self.report(id)
+    }
+
+    /// A node's rows say that this attempt has won. `owner` and a false `claim` rest on that.
+    pub(crate) fn report(&mut self, id: AttemptId) -> Result<(), String> {
         self.granted.insert(id);
         self.check_kept(id)
     }
@@ -102,6 +111,10 @@ impl Owners {
     fn check_kept(&self, id: AttemptId) -> Result<(), String> {
         let is_lost =
             self.granted.contains(&id) && self.discarded.contains(&id) && !self.given_up.contains(&id);
-        if is_lost { Err(format!("{id:?} was evicted although its caller got true")) } else { Ok(()) }
+        if is_lost {
+            Err(format!("{id:?} was evicted although a node has reported that it won"))
+        } else {
+            Ok(())
+        }
     }
 }

@@ -140,9 +140,11 @@ pub fn readable(kind: Kind, name: &[u8], write: &Bytes) -> Bytes {
                     attempt.node.short()
                 )
                 .into_bytes(),
-                None => claims::deadline(name, write)
-                    .map_or_else(|| "present".to_owned(), |ms| format!("until {}", time(ms)))
-                    .into_bytes(),
+                None => {
+                    let state = if claims::is_unconfirmed_mark(name, write) { ", unconfirmed" } else { "" };
+                    let until = claims::deadline(name, write).map(|ms| format!("until {}", time(ms)));
+                    format!("{}{state}", until.as_deref().unwrap_or("present")).into_bytes()
+                }
             })
         }
         Kind::BLOBS => Manifest::decode(write).ok().map(|file| {

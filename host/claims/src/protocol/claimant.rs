@@ -1,4 +1,7 @@
-//! The node on which `claim` is called: it reads the key, commits an attempt, gets votes, marks the attempt, and gets votes again.
+//! The node on which `claim` is called: it reads the key, commits an attempt, gets votes, marks the attempt, gets votes again,
+//! and confirms the mark.
+//!
+//! An unconfirmed mark of another owner may or may not have won. A claim that it blocks repeats the vote for that owner.
 //!
 //! A node runs one claim at a time for each key. The other calls queue, and most of them then end at their local read.
 
@@ -8,6 +11,7 @@ use numax_crdt::{Dot, Key, VersionVector, mix};
 
 use super::ballot::Ballot;
 use super::{Claims, vector_of};
+use crate::config::Planted;
 use crate::event::{Effect, Outcome, Request};
 use crate::message::{Answer, Rival, Standing};
 use crate::rows::{AttemptId, Entry};
@@ -19,10 +23,14 @@ const PAUSE_MS: u64 = 10;
 /// The same without a majority. Thousands of claims can wait then, and each try reads the datastore.
 const NO_MAJORITY_PAUSE_MS: u64 = 100;
 
+/// The same after a voter has reported a mark that has yet to reach this node.
+const LAG_PAUSE_MS: u64 = 20;
+
 /// How long an attempt waits for a younger rival to give way. After that it gives way itself, since the rival's node may be down.
 const PATIENCE_MS: u64 = 500;
 
-/// How long another node's attempt may block a claim before it is evicted. Evicting a live attempt is safe, but makes it start again.
+/// How long another node's attempt may block a claim before it is evicted, or its vote is repeated. Both are safe for a live
+/// attempt, but make it start again.
 const EVICT_AFTER_MS: u64 = 1_500;
 
 #[derive(Debug, Default)]
@@ -32,6 +40,8 @@ pub(super) struct Claimant {
     queues: BTreeMap<Key, VecDeque<Call>>,
     /// The writes of attempts whose calls have timed out.
     abandoned: BTreeMap<u64, (Key, AttemptId)>,
+    /// When this node last reached a majority, or else when it started.
+    last_majority: Option<u64>,
 }
 
 impl Claimant {
@@ -52,20 +62,34 @@ struct Call {
 #[derive(Debug)]
 struct Claim {
     call: Call,
-    /// The unmarked attempts of other owners at the last read, each with the time at which it is to be evicted.
+    /// The unconfirmed attempts of other owners at the last read, each with the time until which the claim waits for it.
     blockers: BTreeMap<AttemptId, u64>,
-    /// The owner's won claims at the last read, which a new one replaces.
+    /// The marked attempts at the last read, which the new attempt replaces. They have its owner.
     earlier: Vec<AttemptId>,
+    /// The unconfirmed attempt of another owner whose vote the new attempt repeats.
+    repeats: Option<AttemptId>,
+}
+
+impl Claim {
+    fn new(call: Call, blockers: BTreeMap<AttemptId, u64>) -> Self {
+        Self { call, blockers, earlier: Vec::new(), repeats: None }
+    }
 }
 
 #[derive(Debug)]
 enum Stage {
     Reading,
-    Pausing { until: u64 },
+    Pausing {
+        until: u64,
+    },
     Attempting(Entry),
     Voting(Entry, Ballot),
     Marking(Entry),
-    Confirming(Entry, Dot, Ballot),
+    /// It waits until a majority stores the mark.
+    StoringMark(Entry, Ballot),
+    Confirming(Entry),
+    /// It has won, and waits until a majority stores the confirmation in this batch.
+    StoringConfirmation(AttemptId, Dot, Ballot),
 }
 
 impl Claims {
@@ -79,8 +103,14 @@ impl Claims {
             Some(queue) => queue.push_back(call),
             None => {
                 self.claimant.queues.insert(call.request.key.clone(), VecDeque::new());
-                self.read(Claim { call, blockers: BTreeMap::new(), earlier: Vec::new() });
+                self.read(Claim::new(call, BTreeMap::new()));
             }
+        }
+    }
+
+    pub(super) fn note_majority(&mut self) {
+        if self.claimant.last_majority.is_none() || self.has_majority() {
+            self.claimant.last_majority = Some(self.now);
         }
     }
 
@@ -116,42 +146,56 @@ impl Claims {
             Ok(entries) => entries,
             Err(why) => return self.finish(claim, Outcome::Unavailable(why)),
         };
-        let (own, rivals): (Vec<_>, Vec<_>) =
-            entries.into_iter().partition(|entry| entry.owner == claim.call.request.owner);
-        if rivals.iter().any(|rival| rival.won) {
+        let is_rival = |entry: &&Entry| entry.owner != claim.call.request.owner;
+        if entries.iter().filter(is_rival).any(|rival| rival.won) {
             return self.finish(claim, Outcome::Taken);
         }
-        claim.earlier = own.iter().filter(|entry| entry.won).map(|entry| entry.id).collect();
+        let unconfirmed = entries.iter().filter(is_rival).find(|rival| rival.marked).cloned();
         // An attempt that cannot win would only block the key for others.
         if !self.has_majority() {
-            return self.pause(claim, NO_MAJORITY_PAUSE_MS);
-        }
-        let known = std::mem::take(&mut claim.blockers);
-        for rival in rivals {
-            let is_of_earlier_run = rival.node == self.config.node && rival.id.run != self.run;
-            let wait = if is_of_earlier_run { 0 } else { EVICT_AFTER_MS };
-            let due = known.get(&rival.id).copied().unwrap_or(self.now + wait);
-            let is_due = due <= self.now;
-            claim.blockers.insert(rival.id, if is_due { self.now + EVICT_AFTER_MS } else { due });
-            if is_due {
-                self.evict(None, claim.call.request.key.clone(), rival);
-            }
-        }
-        if !claim.blockers.is_empty() {
-            return self.pause(claim, PAUSE_MS);
+            // Each waiting call holds an instance of its module, so a long outage would starve the other requests.
+            return match self.now
+                >= *self.claimant.last_majority.get_or_insert(self.now) + self.config.timeout_ms
+            {
+                true => self.finish(claim, Outcome::Unavailable(self.why_no_majority())),
+                false => self.pause(claim, NO_MAJORITY_PAUSE_MS),
+            };
         }
         let Request { key, owner, ttl_ms, unix_ms } = claim.call.request.clone();
-        let attempt = Entry {
-            id: AttemptId { run: self.run, number: self.next_number() },
-            owner,
-            node: self.config.node,
-            time_ms: unix_ms,
-            expires_ms: ttl_ms.map(|ttl| unix_ms.saturating_add(ttl)),
-            won: false,
-            vetoed: false,
+        let (owner, time_ms, expires_ms) = match &unconfirmed {
+            Some(rival) => (rival.owner.clone(), rival.time_ms, rival.expires_ms),
+            None => (owner, unix_ms, ttl_ms.map(|ttl| unix_ms.saturating_add(ttl))),
         };
+        claim.repeats = unconfirmed.map(|rival| rival.id);
+        claim.earlier = entries.iter().filter(|it| it.marked && it.owner == owner).map(|it| it.id).collect();
+        if self.is_blocked(&mut claim, &owner, entries) {
+            return self.pause(claim, PAUSE_MS);
+        }
+        let id = AttemptId { run: self.run, number: self.next_number() };
+        let node = self.config.node;
+        let attempt =
+            Entry { id, owner, node, time_ms, expires_ms, marked: false, won: false, vetoed: false };
         let number = self.write(Edit::Attempt(key, attempt.clone()));
         self.keep(number, claim, Stage::Attempting(attempt));
+    }
+
+    /// Whether an attempt for `owner` must wait. It evicts the attempts of other owners that have had their time.
+    fn is_blocked(&mut self, claim: &mut Claim, owner: &str, entries: Vec<Entry>) -> bool {
+        let (known, repeats) = (std::mem::take(&mut claim.blockers), claim.repeats);
+        let mut is_blocked = false;
+        for blocker in entries.into_iter().filter(|entry| entry.owner != owner || Some(entry.id) == repeats) {
+            let is_of_earlier_run = blocker.node == self.config.node && blocker.id.run != self.run;
+            let wait = if is_of_earlier_run { 0 } else { EVICT_AFTER_MS };
+            let due = known.get(&blocker.id).copied().unwrap_or(self.now + wait);
+            let (is_due, is_repeated) = (due <= self.now, Some(blocker.id) == repeats);
+            is_blocked |= !(is_due && is_repeated);
+            let evicts = is_due && !is_repeated;
+            claim.blockers.insert(blocker.id, if evicts { self.now + EVICT_AFTER_MS } else { due });
+            if evicts {
+                self.evict(None, claim.call.request.key.clone(), blocker);
+            }
+        }
+        is_blocked
     }
 
     pub(super) fn claim_written(&mut self, number: u64, batch: &Result<Dot, String>) {
@@ -166,9 +210,19 @@ impl Claims {
                 self.keep(ballot.number(), claim, Stage::Voting(attempt, ballot));
             }
             (Stage::Marking(attempt), Ok(batch)) => {
+                if self.config.has_bug(Planted::MarkCountsAtOnce) {
+                    self.write(Edit::Confirm(key.clone(), attempt.clone()));
+                }
                 let ballot = self.open_ballot(vector_of(*batch), Some((key, attempt.id)));
-                self.keep(ballot.number(), claim, Stage::Confirming(attempt, *batch, ballot));
+                self.keep(ballot.number(), claim, Stage::StoringMark(attempt, ballot));
             }
+            (Stage::Confirming(attempt), Ok(batch)) => {
+                let ballot = self.open_ballot(vector_of(*batch), Some((key, attempt.id)));
+                self.keep(ballot.number(), claim, Stage::StoringConfirmation(attempt.id, *batch, ballot));
+            }
+            // The attempt was released or replaced. If the datastore has failed instead, the next write reports that.
+            (Stage::Confirming(_), Err(_)) => self.pause(claim, PAUSE_MS),
+            (Stage::Marking(attempt), Err(_)) if claim.repeats.is_some() => self.give_way(claim, &attempt),
             (Stage::Attempting(attempt) | Stage::Marking(attempt), Err(why)) => {
                 self.write(Edit::Discard(key, attempt.id));
                 self.finish(claim, Outcome::Unavailable(why.clone()));
@@ -184,13 +238,14 @@ impl Claims {
         let Some((claim, stage)) = self.claimant.running.remove(&answer.ballot) else { return };
         let Standing { is_held, is_marked, is_vetoed, rival } = answer.standing;
         match stage {
-            Stage::Voting(attempt, _) | Stage::Confirming(attempt, ..) if !is_held || is_vetoed => {
+            Stage::Voting(attempt, _) | Stage::StoringMark(attempt, _) if !is_held || is_vetoed => {
                 self.give_way(claim, &attempt);
             }
             Stage::Voting(attempt, mut ballot) => match rival {
+                // The voter does not say whether the mark is confirmed. This node's own rows will.
                 Rival::Won => {
                     self.write(Edit::Discard(claim.call.request.key.clone(), attempt.id));
-                    self.finish(claim, Outcome::Taken);
+                    self.pause(claim, LAG_PAUSE_MS);
                 }
                 Rival::Younger if self.now < ballot.began + PATIENCE_MS => {
                     ballot.repeat_at = ballot.repeat_at.min(self.now + PAUSE_MS);
@@ -203,13 +258,26 @@ impl Claims {
                     self.mark_if_elected(claim, attempt, ballot);
                 }
             },
-            Stage::Confirming(attempt, mark, mut ballot) => {
+            Stage::StoringMark(attempt, mut ballot) => {
                 if is_marked {
                     ballot.add(answer, VersionVector::new());
                 }
                 match self.majority(&ballot) {
-                    Some(_) => self.win(claim, attempt.id, mark),
-                    None => self.keep(ballot.number(), claim, Stage::Confirming(attempt, mark, ballot)),
+                    Some(_) => {
+                        let number =
+                            self.write(Edit::Confirm(claim.call.request.key.clone(), attempt.clone()));
+                        self.keep(number, claim, Stage::Confirming(attempt));
+                    }
+                    None => self.keep(ballot.number(), claim, Stage::StoringMark(attempt, ballot)),
+                }
+            }
+            Stage::StoringConfirmation(attempt, batch, mut ballot) => {
+                ballot.add(answer, VersionVector::new());
+                match self.majority(&ballot) {
+                    Some(_) => self.win(claim, attempt, batch),
+                    None => {
+                        self.keep(ballot.number(), claim, Stage::StoringConfirmation(attempt, batch, ballot))
+                    }
                 }
             }
             stage => self.keep(answer.ballot, claim, stage),
@@ -218,8 +286,9 @@ impl Claims {
 
     fn mark_if_elected(&mut self, claim: Claim, attempt: Entry, ballot: Ballot) {
         match self.majority(&ballot) {
-            Some(heads) => {
-                let number = self.write(Edit::Mark(claim.call.request.key.clone(), attempt.clone(), heads));
+            Some(after) => {
+                let (key, repeats) = (claim.call.request.key.clone(), claim.repeats);
+                let number = self.write(Edit::Mark { key, attempt: attempt.clone(), after, repeats });
                 self.keep(number, claim, Stage::Marking(attempt));
             }
             None => self.keep(ballot.number(), claim, Stage::Voting(attempt, ballot)),
@@ -237,10 +306,13 @@ impl Claims {
         }
     }
 
-    fn win(&mut self, claim: Claim, attempt: AttemptId, mark: Dot) {
+    fn win(&mut self, claim: Claim, attempt: AttemptId, batch: Dot) {
         let request = &claim.call.request;
         if !claim.earlier.is_empty() {
             self.write(Edit::Replace(request.key.clone(), claim.earlier.clone()));
+        }
+        if claim.repeats.is_some() {
+            return self.finish(claim, Outcome::Taken);
         }
         // Equal calls that were already waiting when the attempt was made share its result.
         let is_equal = |call: &Call| {
@@ -252,11 +324,11 @@ impl Claims {
                 queue
                     .iter()
                     .filter(|call| is_equal(call))
-                    .map(|call| Effect::Done(call.id, Outcome::Won(mark))),
+                    .map(|call| Effect::Done(call.id, Outcome::Won(batch))),
             );
             queue.retain(|call| !is_equal(call));
         }
-        self.finish(claim, Outcome::Won(mark));
+        self.finish(claim, Outcome::Won(batch));
     }
 
     /// Answers the call, and starts the next one for its key.
@@ -264,12 +336,13 @@ impl Claims {
         self.fx.push(Effect::Done(claim.call.id, outcome));
         let key = claim.call.request.key;
         match self.claimant.queues.get_mut(&key).and_then(VecDeque::pop_front) {
-            Some(call) => self.read(Claim { call, blockers: claim.blockers, earlier: Vec::new() }),
+            Some(call) => self.read(Claim::new(call, claim.blockers)),
             None => drop(self.claimant.queues.remove(&key)),
         }
     }
 
     pub(super) fn tick_claims(&mut self) {
+        self.note_majority();
         // Calls that time out together would otherwise leave their queue one in each tick.
         let (now, mut late) = (self.now, Vec::new());
         for queue in self.claimant.queues.values_mut() {
@@ -283,7 +356,9 @@ impl Claims {
             match &mut stage {
                 _ if claim.call.deadline <= now => self.time_out(number, claim, stage),
                 Stage::Pausing { until } if *until <= now => self.read(claim),
-                Stage::Voting(_, ballot) | Stage::Confirming(_, _, ballot) => {
+                Stage::Voting(_, ballot)
+                | Stage::StoringMark(_, ballot)
+                | Stage::StoringConfirmation(_, _, ballot) => {
                     self.repeat_if_due(ballot);
                     self.keep(number, claim, stage);
                 }
@@ -307,7 +382,9 @@ impl Claims {
                 self.write(Edit::Discard(key, attempt.id));
                 "too few voters have answered"
             }
-            Stage::Marking(_) | Stage::Confirming(..) => "too few voters have confirmed the claim",
+            Stage::Marking(_) | Stage::StoringMark(..) => "too few voters have confirmed the claim",
+            Stage::Confirming(_) => "this node's datastore is too slow",
+            Stage::StoringConfirmation(attempt, batch, _) => return self.win(claim, attempt, batch),
         };
         let why = self.why_timed_out(cause);
         self.finish(claim, Outcome::Unavailable(why));

@@ -123,14 +123,14 @@ impl Claims {
             let pretends = self.config.has_bug(Planted::VoteWithoutStoring) && entries.is_empty();
             return Standing { is_held: pretends, is_marked: pretends, ..Standing::default() };
         };
-        let rival = |other: &Entry| match other.won {
+        let rival = |other: &Entry| match other.marked {
             true => Rival::Won,
             false if (other.time_ms, other.id) < (attempt.time_ms, attempt.id) => Rival::Older,
             false => Rival::Younger,
         };
         let rival =
             entries.iter().filter(|other| other.owner != attempt.owner).map(rival).max().unwrap_or_default();
-        Standing { is_held: true, is_marked: attempt.won, is_vetoed: attempt.vetoed, rival }
+        Standing { is_held: true, is_marked: attempt.marked, is_vetoed: attempt.vetoed, rival }
     }
 
     pub(super) fn tick_questions(&mut self) {

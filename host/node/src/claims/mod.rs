@@ -1,11 +1,12 @@
 //! The node's side of claims: it starts the task that runs [`numax_claims`], and passes calls to it.
 
+mod clock;
 mod seat_file;
 mod task;
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Instant;
 
 use numax_claims::{Claims, Config, Outcome, Request, SEAT_FILE, Status, VoterList, rows};
@@ -19,6 +20,7 @@ use self::task::{Call, Task};
 use crate::NodeError;
 use crate::config::NodeConfig;
 use crate::datastore::Datastore;
+use crate::inspector::Inspector;
 use crate::known_nodes::KnownNodes;
 use crate::lock::lock;
 
@@ -51,6 +53,8 @@ pub(crate) struct ClaimService {
     running: OnceCell<Running>,
     /// How many claims were won, taken and unavailable.
     results: [AtomicU64; 3],
+    /// Knows the clocks of the peers. Unset outside a cluster.
+    inspector: OnceLock<Weak<Inspector>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -92,6 +96,7 @@ impl ClaimService {
             role,
             running: OnceCell::new(),
             results: Default::default(),
+            inspector: OnceLock::new(),
         })
     }
 
@@ -154,7 +159,7 @@ impl ClaimService {
         }
     }
 
-    /// Returns the batch with the mark, or none if the key has another owner.
+    /// Returns the batch that confirms the claim, or none if the key has another owner.
     pub(crate) async fn claim(
         &self,
         key: Key,
@@ -163,7 +168,10 @@ impl ClaimService {
     ) -> Result<Option<Dot>, String> {
         rows::check(&key, &owner, ttl_ms)?;
         let unix_ms = self.datastore.open_for_module().await?.replica.now_ms();
-        let outcome = self.call(|reply| Call::Claim(Request { key, owner, ttl_ms, unix_ms }, reply)).await;
+        let outcome = match self.check_clock(ttl_ms).await {
+            Ok(()) => self.call(|reply| Call::Claim(Request { key, owner, ttl_ms, unix_ms }, reply)).await,
+            Err(why) => Err(why),
+        };
         let [won, taken, unavailable] = &self.results;
         let (count, result) = match outcome {
             Ok(Outcome::Won(batch)) => (won, Ok(Some(batch))),
@@ -187,7 +195,7 @@ impl ClaimService {
         let entries = task::with_draft(&replica, move |_, draft| rows::read(draft, &read)).await?;
         // The attempts go first, since they can fail for lack of a majority.
         let mut evicted = 0;
-        for attempt in entries.into_iter().filter(|entry| entry.owner == owner && !entry.won) {
+        for attempt in entries.into_iter().filter(|entry| entry.owner == owner && !entry.marked) {
             evicted += u64::from(
                 self.call(|reply| Call::Evict(key.clone(), attempt, reply)).await? == Outcome::Evicted,
             );

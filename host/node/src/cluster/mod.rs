@@ -114,6 +114,7 @@ impl ClusterHandle {
             known_nodes,
             meters: meters.clone(),
         });
+        claims.compare_clocks_through(&inspector);
         let driver = Driver::new(
             cluster,
             bus.clone(),

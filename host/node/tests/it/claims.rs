@@ -91,6 +91,7 @@ async fn abandon(node: &Running, name: &str, owner: &str) {
         node: node.replica.node(),
         time_ms: 1,
         expires_ms: None,
+        marked: false,
         won: false,
         vetoed: false,
     };
@@ -164,6 +165,28 @@ async fn an_abandoned_attempt_is_evicted_and_a_minority_is_unavailable() {
     let c = start(&world, "c", "c", "a,b,c", &[&a]).await;
     assert!(claim(&c.node, "new", "cy").await);
     stop([a, c]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unconfirmed_mark_names_no_owner_until_its_vote_is_repeated() {
+    let world = World::new();
+    let [a, b, c] = three(&world).await;
+    for name in ["seat", "undecided"] {
+        abandon(&c, name, "ada").await;
+        let (attempt, mut draft) = (entries(&c, name).remove(0), draft(&c));
+        let mark = Edit::Mark { key: key(name), attempt, after: Default::default(), repeats: None };
+        mark.apply(&c.replica.reader(), &mut draft).unwrap();
+        c.replica.commit(draft.take()).await.unwrap();
+        until("the mark arrives", || entries(&a, name).iter().any(|entry| entry.marked)).await;
+        assert_eq!(rows::won(&entries(&a, name)), None);
+    }
+    c.stop().await;
+    assert!(!claim(&a.node, "seat", "bob").await, "ada may have got true");
+    assert_eq!(rows::won(&entries(&b, "seat")).unwrap().owner, "ada");
+    b.stop().await;
+    until("the majority is lost", || a.node.voters().has_majority == Some(false)).await;
+    a.node.claim(key("undecided"), "bob".to_owned(), None).await.unwrap_err();
+    a.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -268,4 +291,19 @@ async fn a_claim_with_a_ttl_leaves_no_rows() {
     .await;
     assert!(claim(&a.node, "token", "bob").await && !claim(&a.node, "kept", "bob").await);
     a.stop().await;
+}
+
+#[test]
+fn after_five_seconds_without_a_majority_a_claim_fails_at_once() {
+    use numax_claims::{Claims, Config, Effect, Event, Outcome, Request};
+    let voters = ["a", "b", "c"].into_iter().collect();
+    let mut protocol = Claims::new(Config::new(Default::default(), "d".to_owned(), voters, None), 1);
+    protocol.step(0, Event::Timer);
+    for (now, fails) in [(4_999, false), (5_000, true)] {
+        let request =
+            Request { key: key(&now.to_string()), owner: "ada".to_owned(), ttl_ms: None, unix_ms: 0 };
+        let [Effect::Read(read, _)] = protocol.step(now, Event::Claim(now, request))[..] else { panic!() };
+        let effects = protocol.step(now, Event::Read(read, Ok(Vec::new())));
+        assert_eq!(matches!(effects[..], [Effect::Done(_, Outcome::Unavailable(_))]), fails, "{effects:?}");
+    }
 }

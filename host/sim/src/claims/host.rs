@@ -45,12 +45,17 @@ impl World<'_> {
         work(core, &mut draft).map_err(|error| error.to_string())
     }
 
-    /// Reads a key, and checks that this node does not see two owners.
+    /// Reads a key, and checks that this node sees neither two owners, nor one whose attempt is evicted.
     pub(super) fn entries(&mut self, node: usize, key: &Key) -> Result<Vec<Entry>, String> {
         let entries = self.with_draft(node, |_, draft| rows::read(draft, key))?;
-        let owners = BTreeSet::from_iter(entries.iter().filter(|entry| entry.won).map(|entry| &entry.owner));
+        let owners =
+            BTreeSet::from_iter(entries.iter().filter(|entry| entry.marked).map(|entry| &entry.owner));
         if owners.len() > 1 {
             self.oracle.violation("claims", format!("node {node} sees the owners {owners:?} of {key:?}"));
+        }
+        for claim in entries.iter().filter(|entry| entry.won) {
+            let kept = self.owners.report(claim.id);
+            self.check_claims(kept);
         }
         Ok(entries)
     }
@@ -151,7 +156,9 @@ impl World<'_> {
     /// The committer has answered an edit, or a release.
     pub(crate) fn edit_committed(&mut self, node: usize, number: u64, batch: Result<Option<Dot>, String>) {
         let edit = self.process(node).and_then(|process| process.edits.remove(&number));
-        if let (Some(Edit::Mark(key, entry, _)), Ok(Some(batch))) = (edit, &batch) {
+        if let (Some(Edit::Mark { key, attempt: entry, .. } | Edit::Confirm(key, entry)), Ok(Some(batch))) =
+            (edit, &batch)
+        {
             let single = self.owners.mark(*batch, key, entry);
             self.check_claims(single);
         }
@@ -197,7 +204,10 @@ impl World<'_> {
                 }
             }
             Effect::Read(number, key) => self.later(node, 3, ClaimWork::Read(number, key)),
-            Effect::Write(number, edit) => self.later(node, 3, ClaimWork::Write(number, edit)),
+            Effect::Write(number, edit) => {
+                self.owners.has_begun_mark |= matches!(edit, Edit::Mark { .. });
+                self.later(node, 3, ClaimWork::Write(number, edit));
+            }
             Effect::Inspect(inspection) => {
                 let read = Read::Stored { origins: inspection.batches(), synced: true };
                 self.process(node)
@@ -225,9 +235,13 @@ impl World<'_> {
 
     /// A guest calls `claim`. Returns the number under which the result will be.
     pub(super) fn claim(&mut self, node: usize, key: &Key, owner: &str) -> u64 {
+        self.claim_with_ttl(node, key, owner, None)
+    }
+
+    pub(super) fn claim_with_ttl(&mut self, node: usize, key: &Key, owner: &str, ttl_ms: Option<u64>) -> u64 {
         self.owners.last_call += 1;
         let unix_ms = self.nodes.get(node).map_or(0, |machine| machine.wall(self.now));
-        let request = Request { key: key.clone(), owner: owner.to_owned(), ttl_ms: None, unix_ms };
+        let request = Request { key: key.clone(), owner: owner.to_owned(), ttl_ms, unix_ms };
         self.later(node, 0, ClaimWork::Event(Event::Claim(self.owners.last_call, request)));
         self.owners.last_call
     }
@@ -242,13 +256,25 @@ impl World<'_> {
             return;
         };
         self.owners.counts.released += 1;
-        self.owners.give_up(entries.iter().filter(|entry| entry.won).map(|entry| entry.id));
+        self.owners.give_up(entries.iter().filter(|entry| entry.marked).map(|entry| entry.id));
         self.enqueue(node, Asker::Claims(0), numax_replica::Request::Commit(batch));
+    }
+
+    /// A node's clean-up removes the attempts whose deadline has passed on its clock, which may be hours off.
+    pub(super) fn remove_expired(&mut self, node: usize, key: &Key) {
+        let now_ms = self.nodes.get(node).map_or(0, |machine| machine.wall(self.now));
+        let entries = self.entries(node, key).unwrap_or_default();
+        let expired = entries.iter().filter(|entry| entry.expires_ms.is_some_and(|ms| ms <= now_ms));
+        let ids = Vec::from_iter(expired.map(|entry| entry.id));
+        if !ids.is_empty() {
+            self.owners.counts.expired += ids.len() as u64;
+            self.later(node, 0, ClaimWork::Write(0, Edit::Replace(key.clone(), ids)));
+        }
     }
 
     /// An operator releases the unmarked attempts that a node sees, whether or not their claimants run.
     pub(super) fn evict_attempts(&mut self, node: usize, key: &Key) {
-        for attempt in self.entries(node, key).unwrap_or_default().into_iter().filter(|entry| !entry.won) {
+        for attempt in self.entries(node, key).unwrap_or_default().into_iter().filter(|entry| !entry.marked) {
             self.owners.last_call += 1;
             self.later(node, 0, ClaimWork::Event(Event::Evict(self.owners.last_call, key.clone(), attempt)));
         }

@@ -1,7 +1,7 @@
 //! Claims on whole simulated nodes, with the real protocols and datastores.
 //!
-//! - `claims`: no key has two owners at once, in any node's rows or among all marks, and a claim that returned true stays until its
-//!   owner gives it up.
+//! - `claims`: no key has two owners at once, in any node's rows or among all marks, and a claim that returned true, or that
+//!   a node has reported as the owner, stays until it is given up or expires.
 //! - `progress`: once the faults end, every node can claim a new key, and no contested key stays blocked.
 
 mod host;
@@ -24,7 +24,7 @@ use numax_replica::{CoreConfig, Durability};
 use rand::RngExt;
 
 /// Each planted bug, with the story that finds it.
-pub const PLANTED: [(Planted, Story); 7] = [
+pub const PLANTED: [(Planted, Story); 8] = [
     (Planted::HalfIsEnough, Story::Partition),
     (Planted::VoteWithoutStoring, Story::Race),
     (Planted::NewDiskVotesAtOnce, Story::LostDisk),
@@ -32,6 +32,7 @@ pub const PLANTED: [(Planted, Story); 7] = [
     (Planted::ForgottenVotesCount, Story::ForgottenVote),
     (Planted::EvictWithoutAsking, Story::MissedMark),
     (Planted::NewListAtOnce, Story::OtherList),
+    (Planted::MarkCountsAtOnce, Story::UnconfirmedMark),
 ];
 
 /// Within so many seeds, each planted bug must be found.
@@ -84,6 +85,7 @@ pub fn run(seed: u64, story: Story, planted: Option<Planted>) -> (Counts, Outcom
         CoreConfig { durability, segment_bytes, op_log_budget, ..CoreConfig::new(NodeId::default()) };
     let mut world = World::new(&plan, config, numax_cluster::Config::default());
     world.slow_jobs = is_random && rng.random_bool(0.2);
+    let voting = if is_random && rng.random_bool(0.2) { 1 } else { voting };
     let voters = VoterList::from_iter((0..voting).map(run::name));
     let voter = |node| Voter { name: run::name(node), voters: voters.clone(), ..Voter::default() };
     world.owners.machines = (0..nodes).map(voter).collect();

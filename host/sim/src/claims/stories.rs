@@ -22,7 +22,7 @@ const ROUNDS: u64 = 36;
 /// What happens in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Story {
-    /// Races, retries, releases and evictions, among random faults of every kind.
+    /// Races, retries, releases, expiry and evictions, among random faults of every kind.
     Random,
     /// Two nodes claim one key at the same moment. Their disks are slow, so with `fsync` their questions overtake their attempts.
     Race,
@@ -36,6 +36,10 @@ pub enum Story {
     ForgottenVote,
     /// A node that has missed a mark tries to evict the attempt.
     MissedMark,
+    /// A claimant is cut off between its mark and the confirmation, and its guests ask for the owner.
+    UnconfirmedMark,
+    /// A claimant is cut off once the voters hold its mark, so a rival must repeat its vote.
+    RepeatedVote,
     /// A voter is replaced while it is cut off, and then returns.
     Returning,
     /// Some nodes get a list whose majority shares no voter with a majority of the old one.
@@ -44,7 +48,7 @@ pub enum Story {
 
 impl Story {
     /// All stories, with their names in reports.
-    pub const ALL: [(&str, Self); 9] = [
+    pub const ALL: [(&str, Self); 11] = [
         ("random", Self::Random),
         ("race", Self::Race),
         ("crowd", Self::Crowd),
@@ -52,6 +56,8 @@ impl Story {
         ("lost-disk", Self::LostDisk),
         ("forgotten-vote", Self::ForgottenVote),
         ("missed-mark", Self::MissedMark),
+        ("unconfirmed-mark", Self::UnconfirmedMark),
+        ("repeated-vote", Self::RepeatedVote),
         ("returning", Self::Returning),
         ("other-list", Self::OtherList),
     ];
@@ -107,6 +113,20 @@ impl Story {
                 world.wait_until(1, |world| world.entries(4, key).is_ok_and(|entries| !entries.is_empty()));
                 world.split(&[2, 4]);
             }
+            Self::UnconfirmedMark => {
+                world.claim(3, key, "ada");
+                world.wait_until(1, |world| world.owners.has_begun_mark);
+                world.split(&[3]);
+                world.wait(500);
+                drop(world.entries(3, key));
+            }
+            Self::RepeatedVote => {
+                world.claim(3, key, "ada");
+                world.wait_until(1, |world| {
+                    world.entries(0, key).is_ok_and(|all| all.iter().any(|it| it.marked))
+                });
+                world.split(&[3]);
+            }
             Self::Returning => {
                 world.split(&[0]);
                 world.rename(3, name(0));
@@ -138,12 +158,15 @@ fn random(world: &mut World<'_>, mut voters: VoterList, rng: &mut ChaCha8Rng) ->
             world.release(rng.random_range(0..nodes), key);
         }
         for _ in 0..rng.random_range(1..5) {
-            world.claim(rng.random_range(0..nodes), key, &format!("owner {}", rng.random_range(0..3)));
+            let ttl_ms = rng.random_bool(0.3).then(|| rng.random_range(1..6_000));
+            let owner = format!("owner {}", rng.random_range(0..3));
+            world.claim_with_ttl(rng.random_range(0..nodes), key, &owner, ttl_ms);
             world.turn(rng.random_range(0..nodes), &[], false);
             world.wait(rng.random_range(0..40));
         }
         // A fault mostly hits while these claims run.
         world.wait(rng.random_range(0..120));
+        world.remove_expired(rng.random_range(0..nodes), key);
         fault(world, &mut voters, rng);
         if rng.random_bool(0.3) {
             world.evict_attempts(rng.random_range(0..nodes), key);
@@ -186,6 +209,8 @@ fn lose_or_change_a_voter(world: &mut World<'_>, voters: &mut VoterList, node: u
     let names = Vec::from_iter(world.owners.machines.iter().map(|machine| machine.name.clone()));
     let Some(own) = names.get(node) else { return };
     match rng.random_range(0..5) {
+        // Nobody can replace a sole voter.
+        _ if voters.names().eq([own.as_str()]) => {}
         0 => world.take(&Step::Wipe { node }),
         1 => world.take(&Step::Restore { node }),
         2 if voters.contains(own) => {

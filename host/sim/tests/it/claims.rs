@@ -10,7 +10,7 @@ fn random_faults_never_give_a_key_two_owners() {
         counts
     }));
     let is_eventful = |it: &numax_sim::claims::Counts| {
-        [it.taken, it.unavailable, it.released, it.vetoes].iter().all(|n| *n > 0)
+        [it.taken, it.unavailable, it.released, it.vetoes, it.expired].iter().all(|n| *n > 0)
     };
     assert!(counts.iter().any(|it| is_eventful(it) && it.seats > 5), "{counts:?}");
 }
