@@ -1,6 +1,7 @@
 //! `cargo xtask upgrade`: two builds in one cluster, replaced node by node while clients write.
 
 mod app_data;
+mod claims;
 mod documents;
 mod history;
 mod prerelease;
@@ -66,6 +67,7 @@ fn upgrade(programs: [&Path; 2], guest: &Path) -> Result<()> {
     let home = tempfile::tempdir()?;
     documents::run(programs, home.path())?;
     app_data::run(programs, guest, home.path())?;
+    claims::run(programs, guest, home.path())?;
     in_turn(programs, guest, home.path())
 }
 

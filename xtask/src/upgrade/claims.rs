@@ -1,0 +1,85 @@
+//! Claims while three voters are upgraded one by one, and then rolled back.
+
+use crate::cluster::{AGREE, Node};
+use crate::shell;
+use anyhow::{Result, ensure};
+use serde_json::json;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+const VOTERS: [&str; 3] = ["voter-a", "voter-b", "voter-c"];
+
+/// After each step, every node wins a new key, refuses a key that another node has won, and exports all claims so far.
+pub fn run([old, new]: [&Path; 2], guest: &Path, home: &Path) -> Result<()> {
+    if !shell::program(old).args(["claims", "--help"]).output()?.status.success() {
+        eprintln!("   the old program has no claims, so it cannot vote");
+        return Ok(());
+    }
+    let mut nodes = Vec::<Node>::new();
+    for name in VOTERS {
+        let mut node = Node::new(old, home, name, guest)?;
+        node.join(&Vec::from_iter(nodes.iter().map(|peer| peer.cluster)));
+        VOTERS.iter().for_each(|voter| node.flag("--voter", voter));
+        node.start()?;
+        node.ready()?;
+        nodes.push(node);
+    }
+    let mut won = Vec::new();
+    claim_on_each(&nodes, &mut won)?;
+    for program in [new, new, new, old, old, old] {
+        let mut node = nodes.remove(0);
+        node.terminate()?;
+        node.wait(AGREE)?;
+        node.numax = program.into();
+        node.start()?;
+        node.ready()?;
+        nodes.push(node);
+        claim_on_each(&nodes, &mut won)?;
+    }
+    eprintln!("   {} claims kept their owners while the voters were upgraded and rolled back", won.len());
+    Ok(())
+}
+
+fn claim_on_each(nodes: &[Node], won: &mut Vec<String>) -> Result<()> {
+    for (node, other) in nodes.iter().zip(nodes.iter().cycle().skip(1)) {
+        let key = format!("key-{:02}", won.len());
+        until(node, &format!("win {key}"), || Ok(claim(node, &key, "ada")?.0))?;
+        until(other, &format!("refuse {key}"), || {
+            let (has_won, text) = claim(other, &key, "bob")?;
+            ensure!(!has_won, "{key} has two owners");
+            Ok(text.contains("another owner"))
+        })?;
+        won.push(key);
+    }
+    nodes.iter().try_for_each(|node| {
+        until(node, "export all claims", || {
+            let arguments = ["export", "--family", "claims", "--data"];
+            let lines = shell::output(shell::program(&node.numax).args(arguments).arg(&node.data))?;
+            Ok(won.iter().all(|key| lines.lines().any(|line| line.contains(key) && line.contains("\"ada\""))))
+        })
+    })
+}
+
+/// Returns whether the vote is won, and the output of the import that runs it.
+fn claim(node: &Node, key: &str, owner: &str) -> Result<(bool, String)> {
+    let file = node.data.with_file_name("claim.jsonl");
+    std::fs::write(
+        &file,
+        json!({ "family": "claims", "key": key, "value": { "owner": owner } }).to_string(),
+    )?;
+    let output =
+        shell::program(&node.numax).arg("import").arg(&file).arg("--data").arg(&node.data).output()?;
+    Ok((
+        output.status.success(),
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
+    ))
+}
+
+fn until(node: &Node, what: &str, mut is_done: impl FnMut() -> Result<bool>) -> Result<()> {
+    let start = Instant::now();
+    while !is_done()? {
+        ensure!(start.elapsed() < AGREE, "{} does not {what}:\n{}", node.name, node.tail());
+        std::thread::sleep(Duration::from_millis(200));
+    }
+    Ok(())
+}
