@@ -1,7 +1,7 @@
 //go:build !wasm
 
-// Package numaxtest has nodes in memory, for tests. They have the limits and errors of real ones, and no policy but what a test
-// denies. Values that a test names itself, such as numax.Counter("a"), are those of the node that was made or called last, so
+// Package numaxtest has nodes in memory, for tests. They have the limits and errors of real ones, and grant everything unless a test
+// passes Policy. Values that a test names itself, such as numax.Counter("a"), are those of the node that was made or called last, so
 // tests cannot be t.Parallel.
 package numaxtest
 
@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"numax.dev/sdk/internal/answer"
+	"numax.dev/sdk/internal/bind/numax_runtime_changes"
 	"numax.dev/sdk/internal/bind/numax_runtime_cluster"
 	"numax.dev/sdk/internal/guest"
 	"numax.dev/sdk/internal/memory"
@@ -38,13 +39,17 @@ func New(t testing.TB, main func(), options ...Option) *Node {
 	for _, option := range options {
 		option(n)
 	}
+	grants := n.memory.Grants()
+	maps.DeleteFunc(n.env, func(name, _ string) bool { return !grants.Key("env", "read", name) })
 	guest.Here = guest.Registered{}
 	func() {
 		defer n.setEnv()()
 		main()
 	}()
 	n.guest = guest.Here
-	n.guest.Asks = nil // a test calls what was registered by itself
+	if grants == nil {
+		n.guest.Asks = nil // they only check grants, because a test calls what was registered by itself
+	}
 	n.handle(n.guest.Begin)
 	return n
 }
@@ -72,6 +77,7 @@ func (n *Node) HTTP(method, target, body string, headers ...string) *httptest.Re
 		n.t.Fatal("main has not called onhttp.Handle")
 	}
 	n.Turn(func() error {
+		defer n.memory.AsHandler()()
 		n.memory.BeginRequest(request.Method)
 		defer n.memory.EndRequest()
 		original := request.Clone(request.Context())
@@ -140,7 +146,7 @@ func (n *Node) Tick() {
 }
 
 // Run runs the module's command.
-func (n *Node) Run() { n.t.Helper(); n.Turn(n.guest.Command) }
+func (n *Node) Run() { n.t.Helper(); n.Turn(n.handler(n.guest.Command)) }
 
 // Shutdown lets the module go.
 func (n *Node) Shutdown() { n.t.Helper(); n.handle(n.guest.End) }
@@ -187,7 +193,15 @@ func (n *Node) link(other *Node, there bool) {
 }
 
 // handle is a call of the long-lived instance, which does not hear of what it writes.
-func (n *Node) handle(f func() error) { n.t.Helper(); n.turn(f, false) }
+func (n *Node) handle(f func() error) { n.t.Helper(); n.turn(n.handler(f), false) }
+
+// handler binds f to the node's grants.
+func (n *Node) handler(f func() error) func() error {
+	return func() error {
+		defer n.memory.AsHandler()()
+		return f()
+	}
+}
 
 func (n *Node) take(from *Node) { n.Turn(func() error { n.memory.Merge(from.memory); return nil }) }
 
@@ -219,7 +233,8 @@ func (n *Node) turn(f func() error, heard bool) {
 	changes, messages := n.memory.News()
 	if len(changes) > 0 {
 		if heard {
-			n.handle(func() error { return guest.Each(n.guest.Changes, changes) })
+			isHidden := func(c numax_runtime_changes.Change) bool { return !n.memory.Grants().Key(c.Family, "read", c.Key) }
+			n.handle(func() error { return guest.Each(n.guest.Changes, slices.DeleteFunc(changes, isHidden)) })
 		}
 		for _, node := range n.links {
 			node.take(n)

@@ -24,7 +24,22 @@ func Env(name, value string) Option { return func(n *Node) { n.env[name] = value
 // MaxBody is the node's http.max_body in bytes, instead of 16 MiB.
 func MaxBody(bytes int) Option { return func(n *Node) { n.maxBody = bytes } }
 
-// Tables declares the SQL tables of a policy file; the rest of the file is ignored. The node answers queries with SQLite, through
+// Policy binds the module's handlers to the [capabilities] of a policy file. The test's own calls need no grants.
+func Policy(policyFile string) Option {
+	return func(n *Node) {
+		text, err := os.ReadFile(policyFile)
+		if err != nil {
+			n.t.Fatal(err)
+		}
+		grants, err := policy.ReadGrants(string(text))
+		if err != nil {
+			n.t.Fatalf("%s: %v", policyFile, err)
+		}
+		n.memory.SetGrants(grants)
+	}
+}
+
+// Tables is Policy, and also declares the file's SQL tables. The node answers queries with SQLite, through
 // the database/sql driver with this name. Import the driver in the test file, so that it is no part of the guest:
 //
 //	import _ "modernc.org/sqlite"
@@ -43,6 +58,7 @@ func Tables(policyFile, driver string) Option {
 			n.t.Fatalf("the tables of %s: %v", policyFile, err)
 		}
 		n.memory.Driver = driver
+		Policy(policyFile)(n)
 	}
 }
 
@@ -77,6 +93,9 @@ func watchRequests() (restore func()) {
 	// Programs assert this type to clone it, so it stays. It asks Proxy once for each request.
 	proxy := standard.Proxy
 	standard.Proxy = func(request *http.Request) (*url.URL, error) {
+		if err := memory.Here.CheckOrigin(request.URL); err != nil {
+			return nil, err
+		}
 		memory.Here.Wait()
 		if proxy == nil {
 			return nil, nil
@@ -90,6 +109,9 @@ type waiting struct{ http.RoundTripper }
 
 func (w waiting) RoundTrip(request *http.Request) (*http.Response, error) {
 	node := memory.Here
+	if err := node.CheckOrigin(request.URL); err != nil {
+		return nil, err
+	}
 	node.Wait()
 	response, err := w.RoundTripper.RoundTrip(request)
 	if memory.Here != node { // the test's transport has called another node

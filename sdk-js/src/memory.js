@@ -1,11 +1,13 @@
-// numax:runtime in memory, for tests: the functions of the host with its limits and errors, and no policy but what a test
-// denies.
+// numax:runtime in memory, for tests: the functions of the host with its limits and errors. testing/host.js adds the
+// grants of a policy.
 
 import { Buffer } from 'node:buffer';
 import { env } from 'node:process';
+import { call } from './errors.js';
 import { Memory, member } from './node.js';
 import { currentCall } from './parity.js';
-import { MAX, allowed, carry, charge, charged, copy, fitting, keys, names, order, page, refuse, select, size, write } from './testing/access.js';
+import { MAX, allKeys, allowed, carry, charge, charged, copy, fitting, keys, names, order, page, refuse, select, size, write } from './testing/access.js';
+import { activeGrants } from './testing/grants.js';
 import { MAX_EDITS, operationBytes } from './testing/limits.js';
 
 /** Removes these, as far as the turn goes. */
@@ -47,7 +49,7 @@ const singles = (family, of = fields(family)) => ({
   set: (key, x) => of.set(key, '', x),
   setDefault: (key, x) => of.setDefault(key, '', x),
   remove: (key) => of.remove(key, ''),
-  clear: (within) => clear(keys(family, within), (key) => of.remove(key, '')),
+  clear: (within) => clear(select(allKeys(family, within), within), (key) => of.remove(key, '')),
 });
 
 /** A counter has an entry for what each node added, and one for what it took away. */
@@ -174,9 +176,11 @@ export const turn = {
 };
 
 /** A test calls what was registered by itself. */
-export const [timers, changes] = [{}, {}];
+const register = () => {};
+export const [timers, changes] = [{ every: register, cron: register }, { watch: register }];
 
 export const messaging = {
+  subscribe: register,
   publish(topic, payload) {
     const node = allowed('messaging', topic);
     if (!/^[^.*>\s\p{Cc}]+(\.[^.*>\s\p{Cc}]+)*$/u.test(fitting('a topic', topic, MAX.topic))) {
@@ -206,11 +210,15 @@ export const info = {
   clientAddress: () => (currentCall()?.kind.endsWith('request') ? '127.0.0.1' : undefined),
 };
 export const cluster = { peers: () => Array.from(Memory.here.linked, (node) => member(node, 'alive')) };
-export const environment = { getEnvironment: () => Object.entries(Memory.here.env ?? env) };
+export const environment = { getEnvironment: () => Object.entries(Memory.here.env ?? env).filter(([name]) => activeGrants()?.canRead('env', name) ?? true) };
 
 /** The test's own ids follow the real clock, so they are counted apart from those of a node. */
 const lastIdOfTest = { time: 0, count: 0 };
-export const lastId = () => currentCall()?.memory.lastId ?? lastIdOfTest;
+
+export function lastId() {
+  for (const name of ['time', 'random']) call(() => activeGrants()?.needFlag(name));
+  return currentCall()?.memory.lastId ?? lastIdOfTest;
+}
 
 /** Differs each time like the host's hashes, and protects nothing. */
 const salted = (password, salt) => `$test$${salt}$${Buffer.from(fitting('a password', password, 4096)).toString('hex')}`;
@@ -228,8 +236,9 @@ export async function send(request, timeout) {
     await response.clone().arrayBuffer();
     return response;
   };
-  const call = currentCall();
-  if (!call) return whole();
-  call.count('unfinished', 1);
-  return call.wait(whole).finally(() => call.count('unfinished', -1));
+  const caller = currentCall();
+  if (!caller) return whole();
+  call(() => activeGrants()?.needOrigin(new URL(request.url)));
+  caller.count('unfinished', 1);
+  return caller.wait(whole).finally(() => caller.count('unfinished', -1));
 }

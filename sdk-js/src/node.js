@@ -32,8 +32,10 @@ export class Memory {
   linked = new Set();
   /** The memory of each node that was ever linked with this one, by its id. */
   met = new Map();
-  /** The declared tables. Undefined until the first query, if the test names none. @type {any} */
-  tables = undefined;
+  /** The declared tables. @type {any} */
+  tables = [];
+  /** The grants of the policy, if it has any. @type {import('./testing/grants.js').Grants | undefined} */
+  grants = undefined;
   clock = 0;
   /** The module's settings, unless they are those of the process. */
   env = undefined;

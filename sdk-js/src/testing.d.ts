@@ -1,5 +1,5 @@
 /**
- * Nodes in memory, for tests. They have the limits and errors of real ones, and no policy but what a test denies. Values that a
+ * Nodes in memory, for tests. They have the limits and errors of real ones, and their handlers have the grants of a policy. Values that a
  * test names itself, such as `counter('a')`, are those of the node that was made or called last.
  */
 
@@ -46,7 +46,7 @@ export interface Options {
    * these requests. By default, each request waits for the one before.
    */
   interleave?: boolean;
-  /** The policy whose `[tables]` the node has; its grants are not enforced. By default, `policy.toml` in the working directory. */
+  /** The policy whose `[tables]` the node has, and whose grants bind its handlers. By default, `policy.toml` in the working directory. */
   policy?: string | URL;
   /** The tables, in place of a policy: `{ notes: { maps: 'note:*', columns: { title: 'text' } } }`. */
   tables?: Record<string, Table>;

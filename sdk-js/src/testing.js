@@ -1,6 +1,7 @@
 // Nodes in memory, for tests.
 
 import { AsyncResource } from 'node:async_hooks';
+import { existsSync } from 'node:fs';
 import { register } from 'node:module';
 import './crypto/parity.js';
 import { plain } from './errors.js';
@@ -12,9 +13,10 @@ import * as peer from './on/peer.js';
 import * as tick from './on/tick.js';
 import { hideMissingApis } from './parity.js';
 import { installClock } from './testing/clock.js';
+import { Grants } from './testing/grants.js';
 import { receive, serve } from './testing/request.js';
 import { Call, nextTask } from './testing/scheduler.js';
-import { checkedTables, policyTables } from './testing/sql/declarations.js';
+import { checkedTables, readPolicy } from './testing/sql/declarations.js';
 import { logUncaughtErrors } from './testing/uncaught.js';
 import { interceptWaits } from './testing/waits.js';
 
@@ -45,11 +47,14 @@ function checkedOptions({ env, maxBody = 16 << 20, interleave = false, policy, t
   if (policy !== undefined && tables !== undefined) throw new TypeError('pass a test node either policy or tables, not both');
   if (!Number.isSafeInteger(maxBody) || maxBody < 0) throw new TypeError(`maxBody must be a number of bytes, not ${maxBody}`);
   const settings = env && Object.entries(env).filter(([, value]) => value !== undefined);
+  const file = policy ?? (tables === undefined && existsSync('policy.toml') ? 'policy.toml' : undefined);
+  const declared = file === undefined ? { tables } : readPolicy(file);
   return {
     env: settings && Object.fromEntries(settings.map(([name, value]) => [name, String(value)])),
     maxBody,
     interleave,
-    tables: policy === undefined ? tables && checkedTables(tables) : policyTables(policy),
+    tables: checkedTables(declared.tables ?? {}),
+    grants: declared.capabilities && new Grants(declared.capabilities),
   };
 }
 
@@ -67,6 +72,7 @@ class Node {
     this.#options = checkedOptions(options);
     this.#memory.env = this.#options.env;
     this.#memory.tables = this.#options.tables;
+    this.#memory.grants = this.#options.grants;
   }
 
   fetch = (path, init) => (this.#options.interleave ? this.#interleaved(path, init) : queued(() => this.#sequential(path, init)));
@@ -116,6 +122,7 @@ class Node {
   async #begin() {
     if (this.#begun) return;
     this.#begun = true;
+    if (this.#memory.grants) await this.#handle(() => [tick, change, message].forEach(({ init }) => init()));
     if (this.#module.init) return this.#handle(() => this.#module.init());
     this.#memory.commit();
     return this.#announce(false);
@@ -168,7 +175,8 @@ class Node {
     const commits = memory.news.splice(0);
     const news = commits.flatMap(({ writes }) => writes);
     const watched = commits.filter(({ isInterleaved }) => heard || isInterleaved).flatMap(({ writes }) => writes);
-    if (watched.length > 0) await this.#handle(() => change.handler.onChange(memory.changes(watched)));
+    const isVisible = ({ family, key }) => memory.grants?.canRead(family, key) ?? true;
+    if (watched.length > 0) await this.#handle(() => change.handler.onChange(memory.changes(watched).filter(isVisible)));
     if (news.length > 0) for (const node of memory.linked) await node.#take(this);
     for (const { key: topic, value: payload } of news.filter(({ family }) => family === 'messaging')) {
       for (const node of [this, ...memory.linked]) await node.#handle(() => message.handler.onMessage({ topic, payload, node: this.id }));

@@ -15,6 +15,8 @@ test('a project outside of the repository', { timeout: 120_000 }, () => {
     cpSync(here('../package.json'), join(dir, '.numax/sdk/package.json'));
     const filter = (name) => !['node_modules', 'dist', '.numax'].includes(basename(name));
     for (const from of ['outside', '../../examples/visits-js']) cpSync(here(from), dir, { recursive: true, filter });
+    // The example's policy does not grant what the other modules use.
+    rmSync(join(dir, 'policy.toml'));
     const dependencies = { '@numax/sdk': 'file:.numax/sdk', hono: '^4' };
     writeFileSync(join(dir, 'package.json'), JSON.stringify({ type: 'module', dependencies }));
     const { NODE_TEST_CONTEXT, ...env } = process.env; // this test's own, which would silence the other

@@ -1,5 +1,5 @@
-"""What the host offers, by its interfaces, on a node in memory: with its limits and errors, and no policy but what a test
-denies. In a component the real ones take the place of this module."""
+"""What the host offers, by its interfaces, on a node in memory: with its limits and errors, and the grants of a policy.
+In a component the real ones take the place of this module."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from numax._memory import blobs as _blobs
 from numax._memory import claims as _claims
 from numax._memory import expiring as _expiring
 from numax._memory import sql as _sql
-from numax._memory.access import check, follow, open_turn, page, select, write
+from numax._memory.access import Guarded, check, follow, open_turn, page, readable, select, write
 from numax._node import Memory, peer
 
 MAX_TOPIC, MAX_PAYLOAD = 255, 64 << 10
@@ -78,9 +78,12 @@ class Fields:
     def clear(self, key: str, within: Any) -> bool:
         return clear(self.select(key, within), lambda name: self.remove(key, name))
 
-    def select_keys(self, within: Any) -> list[str]:
+    def all_keys(self, within: Any) -> list[str]:
         check(self.family, f"{within.prefix}*")
-        return select([key for (family, key), row in Memory.here.rows.items() if family == self.family and row], within)
+        return [key for (family, key), row in Memory.here.rows.items() if family == self.family and row]
+
+    def select_keys(self, within: Any) -> list[str]:
+        return select(readable(self.family, self.all_keys(within)), within)
 
     def keys(self, within: Any) -> Any:
         return page(self.select_keys(within))
@@ -100,7 +103,7 @@ def singles(of: Fields) -> Any:
         set=lambda key, x: of.set(key, "", x),
         set_default=lambda key, x: of.set_default(key, "", x),
         remove=lambda key: of.remove(key, ""),
-        clear=lambda within: clear(of.select_keys(within), lambda key: of.remove(key, "")),
+        clear=lambda within: clear(select(of.all_keys(within), within), lambda key: of.remove(key, "")),
     )
 
 
@@ -245,10 +248,16 @@ def verify(password: str, hash: str) -> bool:
 
 def send(url: str, method: str, headers: list[tuple[str, bytes]], body: bytes, _timeout: float) -> Any:
     node = Memory.here
+    if grants := node.scheduler.task.grants:
+        grants.need_origin(url)
     node.scheduler.wait()
     if node.fetch is None:
         refuse("a node in memory has no network; pass `fetch` to the Node", "Unavailable")
     return node.fetch(url, method, headers, body)
+
+
+def register(*_: Any) -> None:
+    """A test calls what was registered by itself."""
 
 
 def lock_here(name: str) -> None:
@@ -257,36 +266,38 @@ def lock_here(name: str) -> None:
 
 
 def next_id() -> str:
+    if grants := Memory.here.scheduler.task.grants:
+        grants.need_flag("time")
+        grants.need_flag("random")
     return Memory.here.ids.next(Memory.here.time())
 
 
 common = SimpleNamespace(Range=SimpleNamespace)
-counters, pn_counters = tallies(Fields("counters"), 0, 2**64 - 1), tallies(Fields("pn-counters"), -(2**63), 2**63 - 1)
-registers, local = singles(Fields("registers")), singles(Fields("local"))
+counters = Guarded("counters", tallies(Fields("counters"), 0, 2**64 - 1))
+pn_counters = Guarded("pn-counters", tallies(Fields("pn-counters"), -(2**63), 2**63 - 1))
+registers, local = Guarded("registers", singles(Fields("registers"))), Guarded("local", singles(Fields("local")))
 sql: Any = _sql
-expiring: Any = _expiring
-claims: Any = _claims
-blobs: Any = _blobs
-maps, sets, lists = Fields("maps"), Fields("sets"), Lists("lists")
-docs = SimpleNamespace(
+expiring, claims, blobs = Guarded("expiring", _expiring), Guarded("claims", _claims), Guarded("blobs", _blobs)
+maps, sets, lists = Guarded("maps", Fields("maps")), Guarded("sets", Fields("sets")), Guarded("lists", Lists("lists"))
+docs = Guarded("docs", SimpleNamespace(
     get=text, set=set_text, clear=clear_texts, remove=edit, keys=characters.keys, state_vector=no_yjs, diff=no_yjs, apply_update=no_yjs,
     insert=lambda key, part, index, chunk: edit(key, part, index, 0, chunk),
     json=lambda key: json.dumps({part: [{"insert": text(key, part)}] for part in sorted(positions(key))}),
-)
+))
 turn = SimpleNamespace(
     lock_here=lock_here, usage=lambda: open_turn().usage(),
     commit=lambda: Memory.here.scheduler.commit(), rollback=lambda: Memory.here.scheduler.rollback(),
 )
-timers = changes = SimpleNamespace()
-"""A test calls what was registered by itself."""
-messaging = SimpleNamespace(publish=publish)
-live = SimpleNamespace(
+timers = Guarded("timers", SimpleNamespace(every=register, cron=register, Scope=SimpleNamespace(ONE_NODE=0, EVERY_NODE=1)))
+changes = Guarded("changes", SimpleNamespace(watch=register))
+messaging = Guarded("messaging", SimpleNamespace(publish=publish, subscribe=register))
+live = Guarded("live", SimpleNamespace(
     follow=lambda family, keys, _news: follow("follow", family, keys), recheck=lambda *a: follow("recheck", *a),
     edit=lambda key, *_: follow("edit", "docs", key), listen=lambda topics, _send: follow("listen", "messaging", topics),
-)
+))
 info = SimpleNamespace(
     name=lambda: "test", grants=lambda: [], node=lambda: Memory.here.id, client_address=lambda: Memory.here.scheduler.task.client
 )
-cluster = SimpleNamespace(peers=lambda: [peer(node.id, "alive") for node in Memory.here.linked])
-environment = SimpleNamespace(get_environment=lambda: list(os.environ.items()))
+cluster = Guarded("cluster", SimpleNamespace(peers=lambda: [peer(node.id, "alive") for node in Memory.here.linked]))
+environment = SimpleNamespace(get_environment=lambda: [(name, os.environ[name]) for name in readable("env", list(os.environ))])
 passwords = SimpleNamespace(hash=salted, verify=verify)

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Any, Protocol, TypeVar
 
 from numax._limits import Lock, Turn, refuse
+from numax._memory.grants import Grants
 
 T = TypeVar("T")
 
@@ -34,6 +35,8 @@ class Task:
         """What the `live` calls have named, until the response to a GET request begins."""
         self.files: dict[str, Any] = {}
         """The files that the response may name, by their tokens."""
+        self.grants: Grants | None = None
+        """The grants that bind it, while it runs a handler of a node with a policy."""
         self.writes: list[Any] = []
         """The uncommitted writes, while another task runs."""
         self.wants: Lock | None = None

@@ -141,4 +141,4 @@ def id(at: float | None = None) -> str:
     """A new id. Ids sort by time, and each is greater than the earlier ones of its instance. It needs `random` and `time` in the policy.
 
     With a time in seconds, it is the bound of a range: ids made since then come after it."""
-    return _host.next_id() if at is None else f"{int(at * 1000):012x}"
+    return call(_host.next_id) if at is None else f"{int(at * 1000):012x}"

@@ -1,19 +1,23 @@
-"""Nodes in memory, for tests. They have the limits and errors of real ones, and no policy but what a test denies. Values that a
+"""Nodes in memory, for tests. They have the limits and errors of real ones, and their handlers have the grants of a policy. Values that a
 test names itself, such as `Counter("a")`, are those of the node that was made or called last."""
 
 from __future__ import annotations
 
 import os
+import sys
 import threading
+import warnings
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from functools import partial
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
 
 from numax import events
 from numax._ids import Ids
-from numax._memory.declarations import checked_tables, default_policy, policy_tables
+from numax._memory.declarations import checked_tables, default_policy, policy_tables, read_policy
 from numax._memory.file_response import with_file
+from numax._memory.grants import Grants
 from numax._node import PRIVATE, Memory, peer
 from numax._patches import patched
 from numax._values import Data, Value, data
@@ -22,14 +26,25 @@ from numax.http import SMALL, Repeated, Request, Response, by_name, respond, to_
 T = TypeVar("T")
 
 
+def _grants_of(policy: str | os.PathLike[str] | None) -> Grants | None:
+    if policy is None:
+        return None
+    if sys.version_info < (3, 11):
+        warnings.warn(f"a test node needs Python 3.11 to read {policy}, so it does not enforce the grants", stacklevel=3)
+        return None
+    capabilities = read_policy(policy).get("capabilities")
+    return None if capabilities is None else Grants(capabilities)
+
+
 class Node:
     """An empty node that runs this module: `Node(app)`, after `import app`.
 
     `env` has the settings, which are added to `os.environ` while the node runs a call. `fetch` stands for other servers: it gets
     each request of `numax.fetch`, and returns what a handler returns. `max_body` is the node's `http.max_body` in bytes.
 
-    The node has the `[tables]` of the file `policy`, by default `policy.toml` beside the module or in the working directory. Its
-    grants are not enforced. `tables` declares them without a file: `{"notes": {"maps": "note:*", "columns": {"title": "text"}}}`.
+    The node has the `[tables]` and `[capabilities]` of the file `policy`, by default `policy.toml` beside the module or in the
+    working directory. The grants bind the module's handlers, and not the test's own calls. `tables` declares tables without a file,
+    and the node then grants everything: `{"notes": {"maps": "note:*", "columns": {"title": "text"}}}`.
     """
 
     def __init__(
@@ -44,9 +59,13 @@ class Node:
             self._memory.policy = default_policy(module)
         else:
             self._memory.tables = checked_tables(tables or {}) if policy is None else policy_tables(policy)
+        self._grants = _grants_of(policy or self._memory.policy)
+        self._env = {name: value for name, value in self._env.items() if not self._grants or self._grants.can_read("env", name)}
         self._memory.fetch = fetch and partial(self._fetch, fetch)
         self.id = self._memory.id
         """The node's id, as changes and messages name it."""
+        if self._grants:
+            self._handle(events.ask)
         self._handle(getattr(module, "init", lambda: None))
 
     def http(self, method: str, target: str, body: Data = b"", headers: Mapping[str, str] | None = None) -> Response:
@@ -57,7 +76,7 @@ class Node:
         lines = list((headers or {}).items())
         if len(content) > SMALL and "content-length" not in by_name(lines):
             lines.append(("content-length", str(len(content))))  # A streaming app cannot measure the body.
-        return self.turn(lambda: self._serve(Request(method, target, lines, self._chunks(content))))
+        return self._turn(lambda: self._serve(Request(method, target, lines, self._chunks(content))), True, self._grants)
 
     def concurrently(self, count: int, f: Callable[[int], T]) -> list[T]:
         """Calls `f(0)` to `f(count - 1)` concurrently, and returns their results: `node.concurrently(3, lambda _: node.http(…))`.
@@ -74,11 +93,11 @@ class Node:
 
     def run(self) -> None:
         """Runs the module's command."""
-        self.turn(self._module.run)
+        self._turn(self._module.run, True, self._grants)
 
     def turn(self, f: Callable[[], T]) -> T:
         """Does something there as one turn, which an exception takes back."""
-        return self._turn(f, heard=True)
+        return self._turn(f, True, None)
 
     def shutdown(self) -> None:
         """Lets the module go."""
@@ -149,7 +168,8 @@ class Node:
         request = Request(method, target, [(name, value.decode("latin-1")) for name, value in headers], [body])
         request.scheme, request.host = parts.scheme, parts.netloc
         try:
-            response = to_response(server(request))
+            with self._bound_by(None):
+                response = to_response(server(request))
         finally:
             Memory.here = self._memory  # The server may be another node.
         lines = by_name((name, line) for name in set(map(str.lower, response.headers)) for line in response.header_values(name))
@@ -157,12 +177,24 @@ class Node:
 
     def _handle(self, f: Callable[..., Any], *args: Any) -> None:
         """A call of the long-lived instance, which does not hear of what it writes."""
-        self._turn(partial(f, *args), heard=False)
+        self._turn(partial(f, *args), False, self._grants)
+
+    def _visible(self, changes: list[Any]) -> list[Any]:
+        return [change for change in changes if not self._grants or self._grants.can_read(change.family, change.key)]
 
     def _take(self, other: Node) -> None:
         self.turn(lambda: self._memory.merge([write for write in other._memory.log if write.family not in PRIVATE]))
 
-    def _turn(self, f: Callable[[], T], heard: bool) -> T:
+    @contextmanager
+    def _bound_by(self, grants: Grants | None) -> Iterator[None]:
+        task = self._scheduler.task
+        outer, task.grants = task.grants, grants
+        try:
+            yield
+        finally:
+            task.grants = outer
+
+    def _turn(self, f: Callable[[], T], heard: bool, grants: Grants | None) -> T:
         """Runs `f`, and then what hears of its doings."""
         memory = Memory.here = self._memory
         if not self._scheduler.is_concurrent:
@@ -170,7 +202,7 @@ class Node:
             self._scheduler.commit()
         memory.calls += 1
         try:
-            with patched(memory, self._module, self._env):
+            with patched(memory, self._module, self._env), self._bound_by(grants):
                 result = f()
         except BaseException:
             self._scheduler.abort()
@@ -182,7 +214,7 @@ class Node:
             return result
         news, memory.told = memory.log[memory.told :], len(memory.log)
         if news and heard:
-            self._handle(events.change, memory.changes(news))
+            self._handle(events.change, self._visible(memory.changes(news)))
         for node in memory.linked if news else ():
             node._take(self)
         for sent in (write for write in news if write.family == "messaging"):

@@ -17,6 +17,7 @@ class Outside(unittest.TestCase):
             shutil.copytree(ROOT / "numax", Path(name, ".numax/sdk/numax"))
             for folder in (ROOT / "tests/outside", ROOT.parent / "examples/visits-python"):
                 shutil.copytree(folder, name, ignore=shutil.ignore_patterns(".*", "dist", "__pycache__"), dirs_exist_ok=True)
+            Path(name, "policy.toml").unlink()  # The example's policy does not grant what the shop uses.
             done = subprocess.run(
                 [sys.executable, "-m", "unittest"], cwd=name, env=os.environ | {"PYTHONPATH": ".numax/sdk"}, capture_output=True, text=True
             )

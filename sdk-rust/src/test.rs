@@ -1,4 +1,4 @@
-//! Guests without numax: every test has an empty node in memory, with no policy but what [`deny`] takes away.
+//! Guests without numax: every test has an empty node in memory, which grants everything until the test passes a policy.
 //!
 //! ```
 //! # use numax::http::{Request, Result};
@@ -57,8 +57,8 @@ pub fn deny(family: &str) {
     here(|node| node.denied.insert(family.to_owned()));
 }
 
-/// Declares the SQL tables of this test's nodes. It takes the text of a policy, and reads only its `[tables]`:
-/// `tables(include_str!("../policy.toml"))`. It needs the feature `test-sql`, which compiles SQLite.
+/// Declares the SQL tables of this test's nodes, from the text of a policy: `tables(include_str!("../policy.toml"))`.
+/// If the policy has `[capabilities]`, they bind the module's handlers, but not the test's own calls. It needs the feature `test-sql`, which compiles SQLite.
 ///
 /// # Panics
 /// When the text is not TOML, or a table's declaration is not valid.
@@ -211,7 +211,11 @@ impl Node {
 
     /// A call of the long-lived instance, which does not hear of what it writes.
     fn hear(&self, event: Event) {
-        self.run(false, || self.handlers().hear(event).expect("a handler failed"));
+        self.run(false, || {
+            let outer = here(|node| std::mem::replace(&mut node.task.is_handling, true));
+            self.handlers().hear(event).expect("a handler failed");
+            on(self.0, |node| node.task.is_handling = outer);
+        });
     }
 
     fn take(&self, other: &Self) {

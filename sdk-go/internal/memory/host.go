@@ -109,7 +109,7 @@ func init() {
 	local.Memory.Contains, local.Memory.Remove = single(own.contains), own.removeKey
 	local.Memory.Set = func(key string, value []byte) { own.set(key, "", value) }
 	local.Memory.Entries = func(r bounds) local.Page { return pairs(own.keysIn(r), single(own.read)) }
-	local.Memory.Clear = func(r bounds) bool { return removeAll(own.keysIn(r), own.removeKey) }
+	local.Memory.Clear = func(r bounds) bool { return removeAll(own.grantedKeys("write", r), own.removeKey) }
 
 	maps.Memory.Get, maps.Memory.Contains = fields.get, fields.contains
 	maps.Memory.GetMany = func(key string, names []string) []types.Option[[]byte] { return each(of(key, fields.get))(names) }
@@ -150,7 +150,11 @@ func init() {
 
 	clock.Now = func() time.Time { return Here.wallClock() }
 	clock.Sleep = func(d time.Duration) { Here.sleep(d) }
-	clock.NewID = func() string { return Here.ids.Next(Here.wallClock()) }
+	clock.NewID = func() string {
+		needFlag("time")
+		needFlag("random")
+		return Here.ids.Next(Here.wallClock())
+	}
 
 	messaging.Memory.Publish = publish
 

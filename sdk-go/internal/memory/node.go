@@ -51,6 +51,7 @@ type Node struct {
 	now             *time.Time // what a test has set
 	ids             *clock.IDs
 	everLinked      []*Node
+	grants          *policy.Grants
 
 	task  *task      // the one that runs
 	queue []*task    // the others that have not finished, in order of arrival

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"numax.dev/sdk/internal/call"
+	"numax.dev/sdk/internal/policy"
 )
 
 // task is one thread of control on a node: the test itself, or one of its concurrent functions. Only one runs at a time, in a
@@ -23,6 +24,7 @@ type task struct {
 	writes    []*write             // the uncommitted ones, while another task runs
 	uploads   map[uint64]*upload   // the open ones of the current call
 	downloads map[string]*Download // during a request: the files that it can respond with, by token
+	grants    *policy.Grants       // while it runs a handler
 	wants     lock
 	isWaiting bool
 	wake      chan struct{}

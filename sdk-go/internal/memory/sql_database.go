@@ -144,12 +144,12 @@ func (d *database) eachRow(ctx context.Context, s statement, f func(cells []any)
 }
 
 // instruction is one step of a compiled statement.
-type instruction struct{ opcode, p2, p4 string }
+type instruction struct{ opcode, p1, p2, p4 string }
 
 func (d *database) explain(s statement) (program []instruction, err error) {
 	s.text = "EXPLAIN " + s.text
 	_, err = d.eachRow(context.Background(), s, func(cells []any) {
-		program = append(program, instruction{fmt.Sprint(cells[1]), fmt.Sprint(cells[3]), fmt.Sprint(cells[5])})
+		program = append(program, instruction{fmt.Sprint(cells[1]), fmt.Sprint(cells[2]), fmt.Sprint(cells[3]), fmt.Sprint(cells[5])})
 	})
 	return program, err
 }

@@ -32,7 +32,11 @@ const (
 )
 
 var (
-	dateFunctions = []string{"date", "datetime", "julianday", "strftime", "time", "timediff", "unixepoch"}
+	// dateFunctions has the arguments that are time values.
+	dateFunctions = map[string][]int{"date": {0}, "datetime": {0}, "julianday": {0}, "strftime": {1}, "time": {0}, "timediff": {0, 1}, "unixepoch": {0}}
+
+	// readsClock matches a literal that means the current time, or a call without a time value.
+	readsClock = regexp.MustCompile(`(?i)'now'|\b(date|datetime|julianday|time|unixepoch)\s*\(\s*('subsec(ond)?'|\))|\bstrftime\s*\(\s*('[^']*'|\?\d*)\s*(,\s*'subsec(ond)?'|\))`)
 
 	// sqlToken matches white space, a comment, a string, a quoted name, a placeholder, a word, or any other character.
 	sqlToken = regexp.MustCompile(`(?s)\s+|--[^\n]*|/\*.*?(?:\*/|$)|'[^']*'|"[^"]*"|\x60[^\x60]*\x60|\[[^\]]*\]|\?\d*|[:@$]?\w[\w$]*|.`)
@@ -94,7 +98,7 @@ func (s statement) check(d *database, tables []policy.Table) {
 			virtualTables[step.p4] = virtualTables[step.p4] || step.opcode == "VOpen"
 		}
 	}
-	program, err := d.explain(s)
+	program, err := d.explain(s.withStrictNames())
 	require(err == nil, "%v", err)
 	for _, step := range program {
 		switch step.opcode {
@@ -105,16 +109,32 @@ func (s statement) check(d *database, tables []policy.Table) {
 		case "VOpen":
 			require(virtualTables[step.p4], onlyDeclared)
 		case "Function", "PureFunc", "AggStep":
-			name, _, _ := strings.Cut(step.p4, "(")
-			s.checkFunction(name)
+			s.checkFunction(step, program)
 		}
 	}
 }
 
-func (s statement) checkFunction(name string) {
+// withStrictNames puts backticks around double-quoted names. SQLite cannot take those for strings, and neither does the host.
+func (s statement) withStrictNames() statement {
+	s.text = sqlToken.ReplaceAllStringFunc(s.text, func(token string) string {
+		if len(token) < 2 || token[0] != '"' {
+			return token
+		}
+		return "`" + strings.ReplaceAll(token[1:len(token)-1], "`", "``") + "`"
+	})
+	return s
+}
+
+func (s statement) checkFunction(call instruction, program []instruction) {
+	name, _, _ := strings.Cut(call.p4, "(")
 	isAllowed := slices.Contains(strings.Fields(sqlFunctions), name)
 	require(isAllowed, "a query cannot call %s(); compute the value in the module and pass it as a parameter", name)
-	text := strings.ToLower(s.text)
-	readsClock := slices.Contains(dateFunctions, name) && (strings.Contains(text, "'now'") || strings.Contains(text, name+"()"))
-	require(!readsClock, "a query cannot read the clock; pass the current time as a parameter")
+	number := func(operand string) int { n, _ := strconv.Atoi(operand); return n }
+	// A call's P1 marks its constant arguments, and P2 is the register of its first one.
+	passesNow := func(load instruction) bool {
+		isTime := load.opcode == "Variable" && call.p1 != "0" && slices.Contains(dateFunctions[name], number(load.p2)-number(call.p2))
+		return isTime && slices.Contains([]string{"now", "subsec", "subsecond"}, strings.ToLower(fmt.Sprint(s.parameters[number(load.p1)-1])))
+	}
+	asksForNow := dateFunctions[name] != nil && (readsClock.MatchString(s.text) || slices.ContainsFunc(program, passesNow))
+	require(!asksForNow, "a query cannot read the clock; pass the current time as a parameter")
 }

@@ -116,10 +116,13 @@ func (f family) namesIn(key string, r bounds) []string {
 	return within(f.names(key), r, of(key, stands))
 }
 
-func (f family) keysIn(r bounds) (keys []string) {
+// keysIn leaves out the keys that the caller cannot read.
+func (f family) keysIn(r bounds) []string { return f.grantedKeys("read", r) }
+
+func (f family) grantedKeys(mode string, r bounds) (keys []string) {
 	f.row(r.Prefix+"*", "")
 	for at, entries := range Here.rows {
-		if at.family == f && len(entries) > 0 {
+		if at.family == f && len(entries) > 0 && Here.task.grants.Key(string(f), mode, at.key) {
 			keys = append(keys, at.key)
 		}
 	}

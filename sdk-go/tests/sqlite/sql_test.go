@@ -4,6 +4,7 @@ package sqlite
 import (
 	stdsql "database/sql"
 	"errors"
+	"fmt"
 	"math"
 	"net/http"
 	"net/netip"
@@ -175,6 +176,23 @@ func TestALiveQueryIsCheckedAtOnce(t *testing.T) {
 	} {
 		if response := node.HTTP("GET", "/?q="+url.QueryEscape(statement), ""); response.Code != status {
 			t.Errorf("%s: %d %s", statement, response.Code, response.Body)
+		}
+	}
+}
+
+func TestADoubleQuotedStringIsAName(t *testing.T) {
+	withArticles(t, func() {})
+	if _, err := sql.Query[struct{ ID string }](`SELECT "id" FROM articles WHERE title = "Dragons"`); !strings.Contains(fmt.Sprint(err), "no such column") {
+		t.Error(err)
+	}
+}
+
+func TestAParameterCannotReadTheClock(t *testing.T) {
+	withArticles(t, func() {})
+	for _, values := range [][]any{{"2030-01-02", "Now"}, {"now", "2030-01-02"}} {
+		_, err := sql.Query[struct{ A, B string }]("SELECT ? AS a, date(?) AS b", values...)
+		if errors.Is(err, numax.ErrInvalid) != (values[1] == "Now") {
+			t.Error(values, err)
 		}
 	}
 }

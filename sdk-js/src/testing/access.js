@@ -3,6 +3,7 @@
 import { Buffer } from 'node:buffer';
 import { Memory } from '../node.js';
 import { currentCall } from '../parity.js';
+import { activeGrants } from './grants.js';
 import { operationBytes } from './limits.js';
 
 /** @import { Cost } from './limits.js' */
@@ -91,7 +92,10 @@ export function write(family, key, entry, x, time) {
 export const names = (family, key) => [...allowed(family, key).row(family, key).keys()];
 
 /** @type {(family: string, within: Within) => string[]} */
-export const keys = (family, within) => select(allowed(family, `${within.prefix}*`).keys(family), within);
+export const allKeys = (family, within) => allowed(family, `${within.prefix}*`).keys(family);
+
+/** A listing leaves out the keys that the caller cannot read. @type {(family: string, within: Within) => string[]} */
+export const keys = (family, within) => select(allKeys(family, within).filter((key) => activeGrants()?.canRead(family, key) ?? true), within);
 
 /**
  * What lies within a range.

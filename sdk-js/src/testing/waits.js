@@ -1,9 +1,10 @@
 // Tells the scheduler what a handler waits for: timers, fetches and bodies.
 
-import { LONG_TIMER, reportTimer } from '../errors.js';
+import { LONG_TIMER, call as hostCall, reportTimer } from '../errors.js';
 import { Memory } from '../node.js';
 import { outsideGuest } from '../parity.js';
 import { intercept } from './globals.js';
+import { activeGrants } from './grants.js';
 import { runQueue, timers } from './scheduler.js';
 
 /** @import { Call, Timer } from './scheduler.js' */
@@ -97,6 +98,8 @@ export function remoteBody(call, body) {
 /** @type {(call: Call, original: Original, ...args: any[]) => Promise<unknown>} */
 async function fetchAndWait(call, original, ...args) {
   if (!call.canWait || String(args[0]?.url ?? args[0]).startsWith('data:')) return outsideGuest(() => original(...args));
+  const [grants, target] = [activeGrants(), String(args[0]?.url ?? args[0])];
+  if (grants && URL.canParse(target)) hostCall(() => grants.needOrigin(new URL(target)));
   call.memory.commit();
   const response = await call.wait(() => original(...args));
   if (!(response instanceof Response && response.body) || response.body.locked) return response;

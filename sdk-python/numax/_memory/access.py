@@ -40,6 +40,29 @@ def check(family: str, key: str, entry: str = "") -> None:
     fit("a name", entry, MAX_NAME)
 
 
+class Guarded:
+    """An interface whose functions check the caller's grants first."""
+
+    def __init__(self, name: str, functions: Any) -> None:
+        self._name, self._functions = name, functions
+
+    def __getattr__(self, function: str) -> Any:
+        member = getattr(self._functions, function)
+
+        def checked(*args: Any) -> Any:
+            if grants := Memory.here.scheduler.task.grants:
+                grants.need_call(self._name, function, args)
+            return member(*args)
+
+        return member if function[0].isupper() else checked
+
+
+def readable(family: str, keys: list[str]) -> list[str]:
+    """A listing leaves out the keys that the caller cannot read."""
+    grants = Memory.here.scheduler.task.grants
+    return [key for key in keys if not grants or grants.can_read(family, key)]
+
+
 def write(family: str, key: str, entry: str, x: Any, default: bool = False) -> None:
     """Writes within the turn's limits, to which only the last write of an entry counts."""
     check(family, key, entry)

@@ -70,10 +70,14 @@ def checked_tables(declarations: Mapping[str, Mapping[str, Any]]) -> list[Table]
     return [_checked_table(name, declaration) for name, declaration in declarations.items()]
 
 
-def policy_tables(file: str | os.PathLike[str]) -> list[Table]:
-    import tomllib  # Only tests with tables need it, and Python 3.10 lacks it.
+def read_policy(file: str | os.PathLike[str]) -> dict[str, Any]:
+    import tomllib  # Python 3.10 lacks it.
 
-    return checked_tables(tomllib.loads(Path(file).read_text(encoding="utf-8")).get("tables", {}))
+    return tomllib.loads(Path(file).read_text(encoding="utf-8-sig"))
+
+
+def policy_tables(file: str | os.PathLike[str]) -> list[Table]:
+    return checked_tables(read_policy(file).get("tables", {}))
 
 
 def default_policy(module: object) -> Path | None:

@@ -12,7 +12,7 @@ from numax._memory import access
 from numax._memory.declarations import Table, policy_tables
 from numax._memory.derive import derive
 from numax._memory.search import with_search_terms, without_separators
-from numax._memory.statement import NO_SELECT, check_program, checked_statement
+from numax._memory.statement import NO_SELECT, check_program, checked_statement, with_strict_names
 from numax._node import Memory
 
 MAX_ROWS, MAX_BYTES = 10_000, 4 << 20
@@ -81,7 +81,7 @@ def _run(statement: str, parameters: list[Any], is_live: bool) -> SimpleNamespac
         database.create_function("upper", 1, lambda x: None if x is None else _as_text(x).upper(), deterministic=True)
         values = [getattr(cell, "value", None) for cell in parameters]
         try:
-            check_program(checked, database.execute(f"EXPLAIN {checked}", values).fetchall())
+            check_program(checked, database.execute(f"EXPLAIN {with_strict_names(checked)}", values).fetchall(), values)
             return SimpleNamespace() if is_live else _result(database.execute(*with_search_terms(checked, values)))
         except sqlite3.Error as error:
             message = str(error)

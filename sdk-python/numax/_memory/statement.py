@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Sequence
 from typing import Any
 
 from numax._limits import refuse
@@ -24,7 +24,15 @@ FUNCTIONS = """
 """.split()
 """The functions that a query may call. A test compares them with the host's list."""
 
-DATE_FUNCTIONS = ("date", "datetime", "julianday", "strftime", "time", "timediff", "unixepoch")
+DATE_FUNCTIONS = {"date": [0], "datetime": [0], "julianday": [0], "strftime": [1], "time": [0], "timediff": [0, 1], "unixepoch": [0]}
+"""For each date function, the arguments that are time values."""
+
+NOW = "now|subsec|subsecond"
+READS_CLOCK = (
+    rf"'now'|\b(date|datetime|julianday|time|unixepoch)\s*\(\s*('({NOW})'|\))"
+    rf"|\bstrftime\s*\(\s*('[^']*'|\?\d*)\s*(,\s*'({NOW})'|\))"
+)
+"""A literal that means the current time, or a call without a time value."""
 
 TOKEN = r"""(?s)\s+|--[^\n]*|/\*.*?(?:\*/|\Z)|'(?:[^']|'')*'|"(?:[^"]|"")*"|`[^`]*`|\[[^\]]*\]|\?[0-9]*|[:@$]?\w[\w$]*|."""
 """Space, a comment, a quoted text or name, a placeholder, a word or a sign."""
@@ -56,15 +64,28 @@ def checked_statement(statement: str, given: int) -> str:
     return "".join(numbered)
 
 
-def check_program(statement: str, instructions: Iterable[Any]) -> None:
+def with_strict_names(statement: str) -> str:
+    """The statement with backticks around double-quoted names. SQLite cannot take those for strings, and neither does the host."""
+
+    def strict(token: re.Match[str]) -> str:
+        is_name = len(token[0]) > 1 and token[0][0] == '"'
+        return "`" + token[0][1:-1].replace('""', '"').replace("`", "``") + "`" if is_name else token[0]
+
+    return re.sub(TOKEN, strict, statement)
+
+
+def check_program(statement: str, instructions: Sequence[Any], parameters: Sequence[Any]) -> None:
     """Checks the result of EXPLAIN for functions and tables."""
     text = statement.lower()
-    for _, opcode, _, root_page, _, operand, *_ in instructions:
+    loads = [(parameters[p1 - 1], register) for _, opcode, p1, register, *_ in instructions if opcode == "Variable"]
+    now_registers = [register for value, register in loads if isinstance(value, str) and re.fullmatch(NOW, value.lower())]
+    for _, opcode, p1, p2, _, operand, *_ in instructions:
         name = operand.partition("(")[0].lower() if opcode.startswith(("Function", "PureFunc", "AggStep")) else None
         if name and name not in FUNCTIONS:
             refuse(f"a query cannot call {name}(); compute the value in the module and pass it as a parameter")
-        # The host finds this while the query runs, so it also refuses 'now' in a parameter or a cell.
-        if name in DATE_FUNCTIONS and ("'now'" in text or f"{name}()" in text):
+        # A call's P1 marks its constant arguments, and P2 is the register of its first one.
+        times = DATE_FUNCTIONS.get(name or "", [])
+        if times and (re.search(READS_CLOCK, text) or (p1 and any(p2 + at in now_registers for at in times))):
             refuse("a query cannot read the clock; pass the current time as a parameter")
-        if opcode == "OpenRead" and root_page == 1:  # The first page holds `sqlite_schema`.
+        if opcode == "OpenRead" and p2 == 1:  # The first page holds `sqlite_schema`.
             refuse("a query can read only the tables that the module's policy declares under [tables]")

@@ -1,5 +1,6 @@
 //! `blobs` on a node in memory. A file is one entry: a line with its ETag, a line with its content type, and its bytes.
 
+use super::grants;
 use super::limits::{DOT, MAX_VALUE, OPERATION, fit, require};
 use super::node::{here, next_number};
 use super::values::{Of, Page, check, keys_in, page};
@@ -24,6 +25,7 @@ pub(crate) struct Upload {
 }
 
 pub fn begin(key: &str, content_type: &str) -> Result<u64> {
+    grants::write("blobs", key)?;
     check("blobs", key, "")?;
     let is_printable = content_type.bytes().all(|byte| matches!(byte, b'\t' | b' '..=b'~'));
     let why = format!("a content type must be at most {MAX_CONTENT_TYPE} printable ASCII characters");
@@ -94,10 +96,12 @@ pub(super) fn with_file<T>(key: &str, f: impl FnOnce(Metadata, &[u8]) -> T) -> R
 }
 
 pub fn stat(key: &str) -> Result<Option<Metadata>> {
+    grants::read("blobs", key)?;
     with_file(key, |metadata, _| metadata)
 }
 
 pub fn read(key: &str, etag: &str, offset: u64, length: u32) -> Result<Vec<u8>> {
+    grants::read("blobs", key)?;
     let piece = with_file(key, |metadata, bytes| {
         let start = offset.min(metadata.size) as usize;
         let length = (length as usize).min(CHUNK - start % CHUNK).min(bytes.len() - start);
@@ -107,6 +111,7 @@ pub fn read(key: &str, etag: &str, offset: u64, length: u32) -> Result<Vec<u8>> 
 }
 
 pub fn remove(key: &str) -> Result {
+    grants::write("blobs", key)?;
     if Of("blobs", key).names()?.is_empty() { Ok(()) } else { write(key, None, 0) }
 }
 

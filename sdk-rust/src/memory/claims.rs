@@ -3,6 +3,7 @@
 //! The voters of a node are the nodes that it was ever linked with, directly or through others.
 
 use super::expiring::{duration, now_ms, number};
+use super::grants;
 use super::limits::require;
 use super::node::{HERE, Node, here, on};
 use super::values::{Of, check};
@@ -12,6 +13,7 @@ use std::collections::BTreeSet;
 const MAX_OWNER: usize = 1024;
 
 fn check_owner(key: &str, owner: &str) -> Result {
+    grants::write("claims", key)?;
     check("claims", key, "")?;
     require((1..=MAX_OWNER).contains(&owner.len()), format_args!("an owner has 1 to {MAX_OWNER} bytes"))
 }
@@ -20,7 +22,7 @@ pub fn claim(key: &str, owner: &str, ttl_ms: Option<u64>) -> Result<bool> {
     check_owner(key, owner)?;
     let ttl_ms = ttl_ms.map(|ms| duration("ttl", ms)).transpose()?;
     scheduler::commit();
-    if self::owner(key)?.is_some_and(|known| known != owner) {
+    if stored_owner(key)?.is_some_and(|known| known != owner) {
         return Ok(false);
     }
     let (voters, reachable) = (connected(|node| &node.ever_linked), connected(|node| &node.peers));
@@ -69,6 +71,11 @@ fn is_taken(key: &str, owner: &str, voters: &BTreeSet<usize>, reachable: &BTreeS
 }
 
 pub fn owner(key: &str) -> Result<Option<String>> {
+    grants::read("claims", key)?;
+    stored_owner(key)
+}
+
+fn stored_owner(key: &str) -> Result<Option<String>> {
     let owners = Of("claims", key);
     let is_held = |owner: &String| owners.bytes(owner).is_ok_and(|deadline| number(&deadline) > now_ms());
     Ok(owners.names()?.into_iter().find(is_held))
@@ -76,7 +83,7 @@ pub fn owner(key: &str) -> Result<Option<String>> {
 
 pub fn release(key: &str, owner: &str) -> Result<bool> {
     check_owner(key, owner)?;
-    let owns = self::owner(key)?.is_some_and(|known| known == owner);
+    let owns = stored_owner(key)?.is_some_and(|known| known == owner);
     if owns {
         Of("claims", key).remove(owner)?;
     }

@@ -20,6 +20,7 @@ pub(crate) struct Download {
 }
 
 pub fn serve(key: &str, options: &ServeOptions) -> Result<Option<String>> {
+    super::grants::read("blobs", key)?;
     let download =
         |metadata, bytes: &[u8]| Download { metadata, bytes: bytes.into(), options: options.clone() };
     let download = with_file(key, download)?;

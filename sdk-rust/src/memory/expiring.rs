@@ -2,10 +2,10 @@
 //!
 //! The entry "" of a key holds the deadline and the value. Every other entry is one task's share of one window's counter.
 
-use super::Result;
 use super::limits::require;
 use super::node::{HERE, here};
 use super::values::{Of, each};
+use super::{Result, grants};
 use crate::duration::millis;
 use std::collections::BTreeMap;
 use std::time::UNIX_EPOCH;
@@ -28,16 +28,19 @@ pub(super) fn number(bytes: &[u8]) -> u64 {
 }
 
 pub fn get(key: &str) -> Result<Option<Vec<u8>>> {
+    grants::read("expiring", key)?;
     let stored = Of("expiring", key).get("")?;
     Ok(stored.filter(|bytes| number(bytes) > now_ms()).map(|mut bytes| bytes.split_off(size_of::<u64>())))
 }
 
 pub fn set(key: &str, value: &[u8], ttl_ms: u64) -> Result {
+    grants::write("expiring", key)?;
     let deadline = now_ms().saturating_add(duration("ttl", ttl_ms)?);
     Of("expiring", key).set("", &[&deadline.to_be_bytes(), value].concat())
 }
 
 pub fn remove(key: &str) -> Result {
+    grants::write("expiring", key)?;
     let entries = Of("expiring", key);
     entries.names()?.iter().try_for_each(|name| entries.remove(name))
 }
@@ -63,6 +66,8 @@ fn total(entries: Of<'_>, window: &str) -> Result<u64> {
 }
 
 pub fn increment(key: &str, by: u64, window_ms: u64) -> Result<u64> {
+    grants::write("expiring", key)?;
+    grants::read("expiring", key)?;
     let (entries, window) = (Of("expiring", key), window(window_ms)?);
     if by > 0 {
         let own = format!("{window}{} {}", HERE.get(), here(|node| node.task.number));
@@ -72,5 +77,6 @@ pub fn increment(key: &str, by: u64, window_ms: u64) -> Result<u64> {
 }
 
 pub fn count(key: &str, window_ms: u64) -> Result<u64> {
+    grants::read("expiring", key)?;
     total(Of("expiring", key), &window(window_ms)?)
 }

@@ -95,6 +95,7 @@ fn ask_server(request: WholeRequest) -> Option<WholeResponse> {
 }
 
 pub fn send(request: WholeRequest, _: Duration) -> Result<::http::Response<Value>> {
+    super::grants::origin(request.uri())?;
     scheduler::wait();
     let none = || Error::Unavailable("a node in memory has no network; see numax::test::on_fetch".into());
     Ok(ask_server(request).ok_or_else(none)?.map(Value))

@@ -1,10 +1,11 @@
-//! numax:runtime in memory, for tests: the functions of the host, and no policy but what a test denies.
+//! numax:runtime in memory, for tests: the functions of the host, with the grants of a policy.
 
 pub(crate) mod blobs;
 pub(crate) mod claims;
 #[cfg(feature = "http")]
 mod download;
 pub(crate) mod expiring;
+pub(crate) mod grants;
 #[cfg(feature = "http")]
 pub(crate) mod http;
 mod limits;
@@ -29,12 +30,13 @@ const MAX_TOPIC: usize = 255;
 const MAX_PAYLOAD: usize = 64 << 10;
 const MAX_LIVE_NAMES: usize = 100;
 
-/// A module for each interface, with functions that can fail, as the bindings have them.
+/// A module for each interface, with functions that can fail, as the bindings have them. `where` lists the grants
+/// that a function needs, unless a function that it calls checks them.
 macro_rules! interfaces {
-    ($($interface:ident { $($name:ident $parameters:tt -> $answer:ty = $body:expr;)* $(+ $more:item)* })*) => {
+    ($($interface:ident { $($name:ident $parameters:tt -> $answer:ty $(where [$($need:ident $subject:tt),*])? = $body:expr;)* $(+ $more:item)* })*) => {
         $(pub(crate) mod $interface {
             use super::*;
-            $(pub fn $name $parameters -> Result<$answer> { $body })*
+            $(pub fn $name $parameters -> Result<$answer> { $($(grants::$need $subject?;)*)? $body })*
             $($more)*
         })*
     };
@@ -42,79 +44,79 @@ macro_rules! interfaces {
 
 interfaces! {
     counters {
-        increment(key: &str, by: u64) -> () = Of("counters", key).add(by.into());
-        get(key: &str) -> u64 = Ok(Of("counters", key).sum()?.try_into().unwrap_or(u64::MAX));
+        increment(key: &str, by: u64) -> () where [write("counters", key)] = Of("counters", key).add(by.into());
+        get(key: &str) -> u64 where [read("counters", key)] = Ok(Of("counters", key).sum()?.try_into().unwrap_or(u64::MAX));
         get_many(keys: &[String]) -> Vec<u64> = each(keys, get);
         entries(within: &Range) -> Pairs<u64> = pairs(keys_in("counters", within)?, get);
     }
     pn_counters {
-        increment(key: &str, by: u64) -> () = Of("pn-counters", key).add(by.into());
-        decrement(key: &str, by: u64) -> () = Of("pn-counters", key).add(-i128::from(by));
-        get(key: &str) -> i64 = Ok(Of("pn-counters", key).sum()?.clamp(i64::MIN.into(), i64::MAX.into()) as i64);
+        increment(key: &str, by: u64) -> () where [write("pn-counters", key)] = Of("pn-counters", key).add(by.into());
+        decrement(key: &str, by: u64) -> () where [write("pn-counters", key)] = Of("pn-counters", key).add(-i128::from(by));
+        get(key: &str) -> i64 where [read("pn-counters", key)] = Ok(Of("pn-counters", key).sum()?.clamp(i64::MIN.into(), i64::MAX.into()) as i64);
         get_many(keys: &[String]) -> Vec<i64> = each(keys, get);
         entries(within: &Range) -> Pairs<i64> = pairs(keys_in("pn-counters", within)?, get);
     }
     registers {
-        get(key: &str) -> Option<Bytes> = Of("registers", key).get("");
+        get(key: &str) -> Option<Bytes> where [read("registers", key)] = Of("registers", key).get("");
         get_many(keys: &[String]) -> Vec<Option<Bytes>> = each(keys, get);
         contains(key: &str) -> bool = Ok(get(key)?.is_some());
-        set(key: &str, value: &[u8]) -> () = Of("registers", key).set("", value);
-        set_default(key: &str, value: &[u8]) -> () = Of("registers", key).set_default("", value);
-        remove(key: &str) -> () = Of("registers", key).remove("");
+        set(key: &str, value: &[u8]) -> () where [write("registers", key)] = Of("registers", key).set("", value);
+        set_default(key: &str, value: &[u8]) -> () where [write("registers", key)] = Of("registers", key).set_default("", value);
+        remove(key: &str) -> () where [write("registers", key)] = Of("registers", key).remove("");
         entries(within: &Range) -> Pairs<Bytes> = pairs(keys_in("registers", within)?, |key| Of("registers", key).bytes(""));
     }
     local {
-        get(key: &str) -> Option<Bytes> = Of("local", key).get("");
+        get(key: &str) -> Option<Bytes> where [read("local", key)] = Of("local", key).get("");
         get_many(keys: &[String]) -> Vec<Option<Bytes>> = each(keys, get);
         contains(key: &str) -> bool = Ok(get(key)?.is_some());
-        set(key: &str, value: &[u8]) -> () = Of("local", key).set("", value);
-        remove(key: &str) -> () = Of("local", key).remove("");
+        set(key: &str, value: &[u8]) -> () where [write("local", key)] = Of("local", key).set("", value);
+        remove(key: &str) -> () where [write("local", key)] = Of("local", key).remove("");
         entries(within: &Range) -> Pairs<Bytes> = pairs(keys_in("local", within)?, |key| Of("local", key).bytes(""));
-        clear(within: &Range) -> bool = Ok(each(&keys_in("local", within)?, remove).is_ok());
+        clear(within: &Range) -> bool = Ok(each(&values::clearable_keys("local", within)?, remove).is_ok());
     }
     maps {
-        get(key: &str, field: &str) -> Option<Bytes> = Of("maps", key).get(field);
-        get_many(key: &str, fields: &[String]) -> Vec<Option<Bytes>> = each(fields, |field| get(key, field));
+        get(key: &str, field: &str) -> Option<Bytes> where [read("maps", key)] = Of("maps", key).get(field);
+        get_many(key: &str, fields: &[String]) -> Vec<Option<Bytes>> where [read("maps", key)] = each(fields, |field| get(key, field));
         contains(key: &str, field: &str) -> bool = Ok(get(key, field)?.is_some());
-        set(key: &str, field: &str, value: &[u8]) -> () = Of("maps", key).set(field, value);
-        set_default(key: &str, field: &str, value: &[u8]) -> () = Of("maps", key).set_default(field, value);
-        remove(key: &str, field: &str) -> () = Of("maps", key).remove(field);
-        entries(key: &str, within: &Range) -> Pairs<Bytes> = Of("maps", key).entries(within);
-        size(key: &str) -> u64 = Ok(Of("maps", key).names()?.len() as u64);
-        clear(key: &str, within: &Range) -> bool = Of("maps", key).clear(within);
+        set(key: &str, field: &str, value: &[u8]) -> () where [write("maps", key)] = Of("maps", key).set(field, value);
+        set_default(key: &str, field: &str, value: &[u8]) -> () where [write("maps", key)] = Of("maps", key).set_default(field, value);
+        remove(key: &str, field: &str) -> () where [write("maps", key)] = Of("maps", key).remove(field);
+        entries(key: &str, within: &Range) -> Pairs<Bytes> where [read("maps", key)] = Of("maps", key).entries(within);
+        size(key: &str) -> u64 where [read("maps", key)] = Ok(Of("maps", key).names()?.len() as u64);
+        clear(key: &str, within: &Range) -> bool where [write("maps", key)] = Of("maps", key).clear(within);
         keys(within: &Range) -> Page<String> = keys_in("maps", within).map(page);
     }
     sets {
-        add(key: &str, element: &str) -> () = Of("sets", key).set(element, &[]);
-        remove(key: &str, element: &str) -> () = Of("sets", key).remove(element);
-        contains(key: &str, element: &str) -> bool = Ok(Of("sets", key).get(element)?.is_some());
-        entries(key: &str, within: &Range) -> Page<String> = Of("sets", key).names_in(within).map(page);
-        size(key: &str) -> u64 = Ok(Of("sets", key).names()?.len() as u64);
-        clear(key: &str, within: &Range) -> bool = Of("sets", key).clear(within);
+        add(key: &str, element: &str) -> () where [write("sets", key)] = Of("sets", key).set(element, &[]);
+        remove(key: &str, element: &str) -> () where [write("sets", key)] = Of("sets", key).remove(element);
+        contains(key: &str, element: &str) -> bool where [read("sets", key)] = Ok(Of("sets", key).get(element)?.is_some());
+        entries(key: &str, within: &Range) -> Page<String> where [read("sets", key)] = Of("sets", key).names_in(within).map(page);
+        size(key: &str) -> u64 where [read("sets", key)] = Ok(Of("sets", key).names()?.len() as u64);
+        clear(key: &str, within: &Range) -> bool where [write("sets", key)] = Of("sets", key).clear(within);
         keys(within: &Range) -> Page<String> = keys_in("sets", within).map(page);
     }
     lists {
-        insert(key: &str, place: &Place, value: &[u8]) -> String = Of("lists", key).insert(place, value);
-        move_(key: &str, id: &str, place: &Place) -> () =
+        insert(key: &str, place: &Place, value: &[u8]) -> String where [write("lists", key)] = Of("lists", key).insert(place, value);
+        move_(key: &str, id: &str, place: &Place) -> () where [write("lists", key)] =
             Of("moves", key).set(id, Of("lists", key).with(id)?.position(place)?.as_bytes());
-        get(key: &str, id: &str) -> Option<Bytes> = Of("lists", key).at(id)?.get(id);
-        set(key: &str, id: &str, value: &[u8]) -> () = Of("lists", key).with(id)?.set(id, value);
-        remove(key: &str, id: &str) -> () = Of("lists", key).at(id)?.remove(id);
-        entries(key: &str, within: &Range) -> Pairs<Bytes> = Of("lists", key).entries(within);
-        size(key: &str) -> u64 = Ok(Of("lists", key).names()?.len() as u64);
-        clear(key: &str, within: &Range) -> bool = Of("lists", key).clear(within);
+        get(key: &str, id: &str) -> Option<Bytes> where [read("lists", key)] = Of("lists", key).at(id)?.get(id);
+        set(key: &str, id: &str, value: &[u8]) -> () where [write("lists", key)] = Of("lists", key).with(id)?.set(id, value);
+        remove(key: &str, id: &str) -> () where [write("lists", key)] = Of("lists", key).at(id)?.remove(id);
+        entries(key: &str, within: &Range) -> Pairs<Bytes> where [read("lists", key)] = Of("lists", key).entries(within);
+        size(key: &str) -> u64 where [read("lists", key)] = Ok(Of("lists", key).names()?.len() as u64);
+        clear(key: &str, within: &Range) -> bool where [write("lists", key)] = Of("lists", key).clear(within);
         keys(within: &Range) -> Page<String> = keys_in("lists", within).map(page);
     }
     docs {
-        get(key: &str, part: &str) -> String = Of("docs", key).text(part);
-        json(key: &str) -> String = Of("docs", key).json();
-        set(key: &str, part: &str, value: &str) -> () = Of("docs", key).set_text(part, value);
-        insert(key: &str, part: &str, index: u32, chunk: &str) -> () = Of("docs", key).edit(part, index, 0, chunk);
-        remove(key: &str, part: &str, index: u32, length: u32) -> () = Of("docs", key).edit(part, index, length, "");
-        clear(key: &str) -> () = Of("docs", key).clear_texts();
-        state_vector(_key: &str) -> Bytes = no_yjs();
-        diff(_key: &str, _since: Option<&[u8]>) -> Bytes = no_yjs();
-        apply_update(_key: &str, _update: &[u8]) -> () = no_yjs();
+        get(key: &str, part: &str) -> String where [read("docs", key)] = Of("docs", key).text(part);
+        json(key: &str) -> String where [read("docs", key)] = Of("docs", key).json();
+        set(key: &str, part: &str, value: &str) -> () where [write("docs", key), read("docs", key)] = Of("docs", key).set_text(part, value);
+        insert(key: &str, part: &str, index: u32, chunk: &str) -> () where [write("docs", key)] = Of("docs", key).edit(part, index, 0, chunk);
+        remove(key: &str, part: &str, index: u32, length: u32) -> () where [write("docs", key)] = Of("docs", key).edit(part, index, length, "");
+        clear(key: &str) -> () where [write("docs", key)] = Of("docs", key).clear_texts();
+        state_vector(key: &str) -> Bytes where [read("docs", key)] = no_yjs();
+        diff(key: &str, _since: Option<&[u8]>) -> Bytes where [read("docs", key)] = no_yjs();
+        apply_update(key: &str, _update: &[u8]) -> () where [write("docs", key)] = no_yjs();
         keys(within: &Range) -> Page<String> = keys_in("docs", within).map(page);
     }
     turn {
@@ -124,24 +126,25 @@ interfaces! {
     }
     // A test has them go off by itself.
     timers {
-        every(name: &str, _period_ms: u32) -> () = { here(|node| node.timers.push(name.to_owned())); Ok(()) };
+        every(name: &str, _period_ms: u32) -> () where [flag("time")] = { here(|node| node.timers.push(name.to_owned())); Ok(()) };
         cron(name: &str, _expression: &str, _scope: Scope) -> () = every(name, 0);
     }
     changes {
-        watch(family: &str, keys: &str) -> () = check(family, keys, "");
+        watch(family: &str, keys: &str) -> () where [read_some(family, keys)] = check(family, keys, "");
     }
     messaging {
-        subscribe(_topics: &str) -> () = Ok(());
-        publish(topic: &str, payload: &[u8]) -> () = add_message(topic, payload);
+        subscribe(topics: &str) -> () where [topics("subscribe", topics)] = Ok(());
+        publish(topic: &str, payload: &[u8]) -> () where [topics("publish", topic)] = add_message(topic, payload);
     }
     live {
-        follow(family: &str, keys: &str, _news: bool) -> () = add_live(family, keys, Some("follow"));
-        edit(key: &str, _write: bool, _name: &str) -> () = add_live("docs", key, None);
-        listen(topics: &str, _send: bool) -> () = add_live("messaging", topics, Some("listen"));
-        recheck(family: &str, key: &str, entry: Option<&str>) -> () = add_live(family, key, Some(&format!("recheck {entry:?}")));
+        follow(family: &str, keys: &str, _news: bool) -> () where [read_some(family, keys)] = add_live(family, keys, Some("follow"));
+        edit(key: &str, write: bool, _name: &str) -> () where [read("docs", key)] =
+            if write { grants::write("docs", key) } else { Ok(()) }.and_then(|()| add_live("docs", key, None));
+        listen(topics: &str, _send: bool) -> () where [topics("subscribe", topics)] = add_live("messaging", topics, Some("listen"));
+        recheck(family: &str, key: &str, entry: Option<&str>) -> () where [read_some(family, key)] = add_live(family, key, Some(&format!("recheck {entry:?}")));
     }
     cluster {
-        peers() -> Vec<Peer> = Ok(here(|node| node.peers.iter().map(|other| peer(*other, PeerState::Alive)).collect()));
+        peers() -> Vec<Peer> where [flag("cluster")] = Ok(here(|node| node.peers.iter().map(|other| peer(*other, PeerState::Alive)).collect()));
     }
     info {
         node() -> String = Ok(id(HERE.get()));

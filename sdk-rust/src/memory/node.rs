@@ -48,6 +48,8 @@ pub(crate) struct Task {
     pub number: usize,
     pub turn: Turn,
     pub is_serving: bool,
+    /// Whether it runs a handler other than that of requests.
+    pub is_handling: bool,
     /// What the `live` calls have named, until the response to a GET request begins.
     pub live: Option<BTreeSet<String>>,
     /// The uncommitted writes, while another task runs.
@@ -98,6 +100,7 @@ pub(crate) struct World {
     /// Signals that a node has started another task.
     switched: Condvar,
     numbers: AtomicU32,
+    pub grants: Mutex<Option<super::grants::Grants>>,
     #[cfg(feature = "test-sql")]
     pub tables: Mutex<Vec<super::sql::Table>>,
 }
@@ -108,6 +111,7 @@ thread_local! {
         nodes: Mutex::new(vec![Node::default()]),
         switched: Condvar::new(),
         numbers: AtomicU32::new(1),
+        grants: Mutex::default(),
         #[cfg(feature = "test-sql")]
         tables: Mutex::default(),
     }));

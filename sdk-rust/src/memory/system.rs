@@ -1,7 +1,7 @@
 //! The clock and the settings of a node in memory.
 
 use super::node::here;
-use super::scheduler;
+use super::{grants, scheduler};
 use std::env::VarError;
 use std::time::{Duration, Instant, SystemTime};
 
@@ -10,6 +10,9 @@ pub fn now() -> SystemTime {
 }
 
 pub fn id() -> String {
+    if let Err(error) = grants::flag("time").and(grants::flag("random")) {
+        panic!("{error}");
+    }
     let now = now();
     here(|node| node.ids.next(now))
 }
@@ -23,5 +26,8 @@ pub fn sleep(duration: Duration) {
 }
 
 pub fn var(name: &str) -> Result<String, VarError> {
+    if !grants::can_read("env", name) {
+        return Err(VarError::NotPresent);
+    }
     here(|node| node.env.get(name).cloned()).map_or_else(|| std::env::var(name), Ok)
 }

@@ -2,7 +2,7 @@
 
 use super::limits::{DOT, Kind, MAX_NAME, MAX_VALUE, OPERATION, TOTALS, fit, require};
 use super::node::{HERE, here, next_number};
-use super::{Error, Result, scheduler};
+use super::{Error, Result, grants, scheduler};
 use crate::{Place, Range};
 
 const MAX_PAGE: usize = 10_000;
@@ -31,12 +31,24 @@ fn select(all: Vec<String>, within: &Range, stands: impl Fn(&str) -> Result<Stri
     Ok(names.take(if within.limit == 0 { usize::MAX } else { within.limit as usize }).collect())
 }
 
+/// A listing leaves out the keys that the caller cannot read.
 pub fn keys_in(family: &str, within: &Range) -> Result<Vec<String>> {
+    grants::read_some(family, &format!("{}*", within.prefix))?;
+    keys_where(family, within, |key| grants::can_read(family, key))
+}
+
+pub fn clearable_keys(family: &str, within: &Range) -> Result<Vec<String>> {
+    grants::write(family, &format!("{}*", within.prefix))?;
+    keys_where(family, within, |_| true)
+}
+
+fn keys_where(family: &str, within: &Range, is_listed: impl Fn(&str) -> bool) -> Result<Vec<String>> {
     check(family, &format!("{}*", within.prefix), "")?;
-    let all = here(|node| {
+    let mut all: Vec<String> = here(|node| {
         let rows = node.rows.iter().filter(|(row, entries)| row.0 == family && !entries.is_empty());
         rows.map(|(row, _)| row.1.clone()).collect()
     });
+    all.retain(|key| is_listed(key));
     select(all, within, |key| Ok(key.to_owned()))
 }
 

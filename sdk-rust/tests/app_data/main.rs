@@ -4,6 +4,8 @@
 mod blobs;
 mod claims;
 mod expiring;
+#[cfg(all(feature = "test-sql", feature = "http"))]
+mod grants;
 #[cfg(feature = "test-sql")]
 mod sql;
 

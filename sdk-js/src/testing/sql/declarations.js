@@ -1,6 +1,6 @@
 // The tables of a test node, from the `[tables]` of a policy.
 
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { parseToml } from './toml.js';
 
 /**
@@ -56,7 +56,4 @@ function checkedTable(name, { columns = {}, indexes = [], each = [], search = []
 export const checkedTables = (declarations) => Object.entries(declarations).map(([name, table]) => checkedTable(name, table));
 
 /** @param {string | URL} file */
-export const policyTables = (file) => checkedTables(parseToml(readFileSync(file, 'utf8'), String(file)).tables ?? {});
-
-/** The tables of a node whose test names none: those of the project in the working directory. */
-export const defaultTables = () => (existsSync('policy.toml') ? policyTables('policy.toml') : []);
+export const readPolicy = (file) => parseToml(readFileSync(file, 'utf8'), String(file));

@@ -13,24 +13,30 @@ export const FUNCTIONS = `
   json_remove json_replace json_set json_type json_valid
   bm25 highlight match snippet`.trim().split(/\s+/);
 
-const DATE_FUNCTIONS = ['date', 'datetime', 'julianday', 'strftime', 'time', 'timediff', 'unixepoch'];
+/** For each date function, the arguments that are time values. @type {Record<string, bigint[]>} */
+const DATE_FUNCTIONS = { date: [0n], datetime: [0n], julianday: [0n], strftime: [1n], time: [0n], timediff: [0n, 1n], unixepoch: [0n] };
+
+/** A literal that means the current time, or a call without a time value. */
+const READS_CLOCK = /'now'|\b(date|datetime|julianday|time|unixepoch)\s*\(\s*('subsec(ond)?'|\))|\bstrftime\s*\(\s*('[^']*'|\?\d*)\s*(,\s*'subsec(ond)?'|\))/i;
 
 /**
  * Why the host would refuse the query, if it would.
  * @param {string} statement
- * @param {Iterable<unknown[]>} instructions the result of EXPLAIN
+ * @param {any[][]} instructions the result of EXPLAIN
+ * @param {unknown[]} parameters
  */
-export function refusal(statement, instructions) {
-  const text = statement.toLowerCase();
-  for (const [, opcode, , rootPage, , operand] of instructions) {
+export function refusal(statement, instructions, parameters) {
+  const loadsOfNow = instructions.filter(([, opcode, p1]) => opcode === 'Variable' && /^(now|subsec|subsecond)$/i.test(String(parameters[Number(p1) - 1])));
+  for (const [, opcode, p1, p2, , operand] of instructions) {
     const name = /^(Function|PureFunc|AggStep)/.test(String(opcode)) && String(operand).replace(/\(.*/, '').toLowerCase();
     if (name && !FUNCTIONS.includes(name)) return `a query cannot call ${name}(); compute the value in the module and pass it as a parameter`;
-    // The host finds this while the query runs, so it also refuses 'now' in a parameter or a cell.
-    if (name && DATE_FUNCTIONS.includes(name) && (text.includes("'now'") || text.includes(`${name}()`))) {
+    // A call's P1 marks its constant arguments, and P2 is the register of its first one.
+    const times = name ? DATE_FUNCTIONS[name] : undefined;
+    if (times && (READS_CLOCK.test(statement) || (p1 && loadsOfNow.some((load) => times.includes(BigInt(load[3]) - BigInt(p2)))))) {
       return 'a query cannot read the clock; pass the current time as a parameter';
     }
     // The first page holds `sqlite_schema`.
-    if (opcode === 'OpenRead' && rootPage === 1n) return "a query can read only the tables that the module's policy declares under [tables]";
+    if (opcode === 'OpenRead' && p2 === 1n) return "a query can read only the tables that the module's policy declares under [tables]";
   }
   return undefined;
 }

@@ -3,7 +3,6 @@
 import { Memory } from '../../node.js';
 import { currentCall } from '../../parity.js';
 import { carry, refuse } from '../access.js';
-import { defaultTables } from './declarations.js';
 import { derive, idOf, namesOf } from './derive.js';
 import { execute } from './sqlite.js';
 import { checkedStatement } from './statement.js';
@@ -36,7 +35,7 @@ function hasUncommittedWrites(table) {
 function run(statement, parameters, maxRows) {
   const checked = checkedStatement(statement, parameters.length);
   /** @type {Table[]} */
-  const tables = (Memory.here.tables ??= defaultTables());
+  const tables = Memory.here.tables;
   const named = tables.filter(({ name }) => statement.toLowerCase().includes(name.toLowerCase()));
   // The database lacks these tables, so SQLite itself finds out whether the query reads one.
   const stale = maxRows > 0 ? named.filter(hasUncommittedWrites) : [];

@@ -22,7 +22,7 @@ function query(database, { maxRows, ...job }) {
   const [statement, parameters] = withSearchTerms(job.statement, job.parameters);
   try {
     const { columns, run } = database.prepare(statement);
-    const error = refusal(statement, Array.from(database.prepare(`EXPLAIN ${statement}`).run(parameters)));
+    const error = refusal(statement, Array.from(database.prepare(`EXPLAIN ${statement}`).run(parameters)), parameters);
     if (error) return { error };
     const rows = [];
     let bytes = 0;

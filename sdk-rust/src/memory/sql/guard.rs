@@ -19,8 +19,16 @@ const FUNCTIONS: &str = "
     json_remove json_replace json_set json_type json_valid
     bm25 highlight match snippet";
 
-const DATE_FUNCTIONS: [&str; 7] =
-    ["date", "datetime", "julianday", "strftime", "time", "timediff", "unixepoch"];
+/// The date functions, and which of their arguments are time values.
+const DATE_FUNCTIONS: [(&str, &[i64]); 7] = [
+    ("date", &[0]),
+    ("datetime", &[0]),
+    ("julianday", &[0]),
+    ("strftime", &[1]),
+    ("time", &[0]),
+    ("timediff", &[0, 1]),
+    ("unixepoch", &[0]),
+];
 
 const ONLY_SELECT: &str =
     "only SELECT statements are allowed; to change a row, write the value that it comes from";
@@ -29,6 +37,7 @@ const ONLY_DECLARED: &str =
 
 struct Instruction {
     opcode: String,
+    p1: i64,
     p2: i64,
     p4: String,
 }
@@ -51,13 +60,14 @@ pub(super) fn check(
         let program = explain(database, &format!("SELECT * FROM [{name}]"))?;
         virtual_tables.extend(program.into_iter().filter(|it| it.opcode == "VOpen").map(|it| it.p4));
     }
-    for Instruction { opcode, p2, p4 } in explain(database, statement)? {
-        match &*opcode {
+    let program = explain(database, statement)?;
+    for instruction @ Instruction { opcode, p2, p4, .. } in &program {
+        match &**opcode {
             // Page 1 holds SQLite's schema table.
-            "OpenRead" => require(p2 != 1, ONLY_DECLARED)?,
-            "VOpen" => require(virtual_tables.contains(&p4), ONLY_DECLARED)?,
+            "OpenRead" => require(*p2 != 1, ONLY_DECLARED)?,
+            "VOpen" => require(virtual_tables.contains(p4), ONLY_DECLARED)?,
             "Function" | "PureFunc" | "AggStep" => {
-                check_function(p4.split('(').next().unwrap_or_default(), statement)?
+                check_function(instruction, &program, statement, parameters)?
             }
             _ => {}
         }
@@ -65,13 +75,32 @@ pub(super) fn check(
     Ok(())
 }
 
-fn check_function(name: &str, statement: &str) -> Result {
+fn check_function(
+    call: &Instruction,
+    program: &[Instruction],
+    statement: &str,
+    parameters: &[Value],
+) -> Result {
+    let name = call.p4.split('(').next().unwrap_or_default();
     let why =
         format!("a query cannot call {name}(); compute the value in the module and pass it as a parameter");
     require(FUNCTIONS.split_whitespace().any(|allowed| allowed == name), why)?;
-    let text = statement.to_lowercase();
-    let reads_clock =
-        DATE_FUNCTIONS.contains(&name) && (text.contains("'now'") || text.contains(&format!("{name}()")));
+    let Some((_, times)) = DATE_FUNCTIONS.iter().find(|(known, _)| *known == name) else { return Ok(()) };
+    let loads_now =
+        |load: &Instruction| match (&*load.opcode, &load.p4, parameters.get((load.p1 - 1) as usize)) {
+            ("String8", text, _) | ("Variable", _, Some(Value::Text(text))) => {
+                ["now", "subsec", "subsecond"].contains(&&*text.to_lowercase())
+            }
+            _ => false,
+        };
+    // A call's P1 marks its constant arguments, and P2 is the register of its first one.
+    let passes_now =
+        call.p1 != 0 && program.iter().any(|load| times.contains(&(load.p2 - call.p2)) && loads_now(load));
+    let text = String::from_iter(statement.to_lowercase().split_whitespace());
+    let has_only_format = |rest: &str| rest.split_once('\'').is_some_and(|(_, after)| after.starts_with(')'));
+    let omits_time =
+        text.contains(&format!("{name}()")) || text.split("strftime('").skip(1).any(has_only_format);
+    let reads_clock = passes_now || omits_time || text.contains("'now'");
     require(!reads_clock, "a query cannot read the clock; pass the current time as a parameter")
 }
 
@@ -80,6 +109,7 @@ fn explain(database: &Connection, statement: &str) -> Result<Vec<Instruction>> {
     let instructions = program.raw_query().mapped(|row| {
         Ok(Instruction {
             opcode: row.get("opcode")?,
+            p1: row.get("p1")?,
             p2: row.get("p2")?,
             p4: row.get("p4").unwrap_or_default(),
         })
