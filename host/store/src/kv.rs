@@ -184,7 +184,7 @@ pub trait KvBackend: KvRead {
     fn view(&self) -> Result<Arc<dyn KvRead>, KvError>;
 
     /// Returns free pages to the file system without copying the rows, so it works on a nearly full disk. Reads and commits wait
-    /// meanwhile. An engine that cannot do this does nothing.
+    /// meanwhile. An engine that cannot do this, or not in the space that is left, does nothing.
     ///
     /// # Errors
     /// [`KvError::Busy`] while a view is open. Otherwise as [`sync`](Self::sync).

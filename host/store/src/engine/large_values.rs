@@ -190,8 +190,8 @@ impl<M: Map> Map for LargeValues<M> {
         self.0.sync()
     }
 
-    fn compact(&self) -> Result<bool, KvError> {
-        self.0.compact()
+    fn compact(&self, fits: &dyn Fn(u64) -> bool) -> Result<bool, KvError> {
+        self.0.compact(fits)
     }
 
     fn disk_bytes(&self) -> u64 {

@@ -46,8 +46,9 @@ pub(super) trait Map: Send + Sync + Sized + 'static {
     /// Returns when everything applied before survives a power cut, the names of new files included.
     fn sync(&self) -> Result<(), KvError>;
 
-    /// Shrinks the files in place, if the engine can. Returns false if open views prevent that.
-    fn compact(&self) -> Result<bool, KvError> {
+    /// Shrinks the files in place, if the engine can, and if the bytes that it takes from the disk meanwhile fit. Returns false
+    /// if open views prevent that.
+    fn compact(&self, _fits: &dyn Fn(u64) -> bool) -> Result<bool, KvError> {
         Ok(true)
     }
 

@@ -9,6 +9,8 @@
 //!   after each.
 
 use std::{
+    fs::File,
+    io::{BufReader, Read as _},
     path::{Path, PathBuf},
     sync::{Arc, PoisonError, RwLock, RwLockReadGuard},
     time::Duration,
@@ -54,6 +56,31 @@ pub(super) struct View {
 impl Redb {
     fn db(&self) -> RwLockReadGuard<'_, Database> {
         self.db.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The most bytes that a compaction takes from the disk before it shrinks the file.
+    ///
+    /// It moves all used pages to the start of the file. The file is sparse, so the holes there take space when they are filled.
+    fn compaction_bytes(&self) -> Result<u64, redb::Error> {
+        // The pages that a commit frees count as used until two more commits.
+        for _ in 0..2 {
+            self.write(Durability::Immediate, Writes::new())?;
+        }
+        let write = self.db().begin_write()?;
+        let stats = write.stats()?;
+        write.abort()?;
+        // Branch pages are copied while their children move.
+        let pages = stats.allocated_pages() + stats.branch_pages();
+        // An error here would end all writes, although the engine is sound.
+        let Ok(file) = File::open(&self.path) else { return Ok(u64::MAX) };
+        let (mut file, mut page) = (BufReader::new(file), vec![0; stats.page_size()]);
+        let mut holes = 0;
+        for _ in 0..pages {
+            // A page that was ever written begins with its type, and a hole reads as zeros.
+            let is_written = file.read_exact(&mut page).is_ok() && page.iter().any(|byte| *byte != 0);
+            holes += u64::from(!is_written);
+        }
+        Ok(holes * page.len() as u64)
     }
 
     fn write(&self, durability: Durability, writes: Writes) -> Result<(), redb::Error> {
@@ -164,7 +191,10 @@ impl Map for Redb {
         self.write(Durability::Immediate, Writes::new()).map_err(|error| failed(&self.path, error))
     }
 
-    fn compact(&self) -> Result<bool, KvError> {
+    fn compact(&self, fits: &dyn Fn(u64) -> bool) -> Result<bool, KvError> {
+        if !fits(self.compaction_bytes().map_err(|error| failed(&self.path, error))?) {
+            return Ok(true);
+        }
         let mut db = self.db.write().unwrap_or_else(PoisonError::into_inner);
         for _ in 0..VIEW_WAIT_MS {
             match db.compact(CompactionMode::Balanced) {

@@ -210,7 +210,9 @@ impl<M: Map + Read> KvBackend for Tables<M> {
     fn compact(&self) -> Result<(), KvError> {
         self.sync()?;
         let mut is_done = false;
-        self.write(|map| map.compact().map(|done| is_done = done))?;
+        // The check allows for twice the bytes.
+        let fits = |bytes: u64| self.check_room(bytes / 2).is_ok();
+        self.write(|map| map.compact(&fits).map(|done| is_done = done))?;
         self.room.iter().for_each(|room| room.forget());
         if is_done { Ok(()) } else { Err(KvError::Busy) }
     }

@@ -8,7 +8,10 @@ use std::{
 };
 
 use bytes::Bytes;
-use numax_store::{Engine, KvBackend, KvError, Reserve, Room, Table, WriteBatch, for_each_row, open};
+use numax_store::{
+    Engine, FsGenerations, Generations, KvBackend, KvError, Reserve, Room, Table, WriteBatch, for_each_row,
+    open,
+};
 
 use crate::small_disk::SmallDisk;
 
@@ -145,4 +148,31 @@ fn rows_that_were_overwritten_since_the_last_sync_do_not_keep_a_batch_out() {
     store.commit(&rows).unwrap();
     store.engine.sync().unwrap();
     store.reopen().check("at the end");
+}
+
+#[test]
+fn a_compaction_does_not_fill_the_disk_with_the_holes_of_a_sparse_file() {
+    let Some(disk) = SmallDisk::new(96) else { return };
+    let room = Arc::new(Room::watch(disk.path(), Reserve::default()));
+    let rows = FsGenerations::open(&disk.path().join("rows"), Engine::Redb, Some(room)).unwrap().current();
+    let write = |keys: std::ops::Range<u8>, is_put: bool| {
+        for key in keys {
+            let mut batch = WriteBatch::new();
+            match is_put {
+                true => batch.put(Table::Rows, vec![key], vec![7; 1 << 20]),
+                false => batch.delete(Table::Rows, vec![key]),
+            }
+            rows.commit(batch).and_then(|()| rows.sync()).unwrap();
+        }
+    };
+    // After a compaction, the file grows to a length at which redb fills its end first.
+    write(0..29, true);
+    rows.compact().unwrap();
+    write(29..43, true);
+    disk.fill(5 * MIB);
+    write(0..2, false);
+    rows.compact().unwrap();
+    write(2..22, false);
+    rows.compact().unwrap();
+    assert!(numax_os::files::Space::of(disk.path()).unwrap().free > 20 * MIB);
 }
