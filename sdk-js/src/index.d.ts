@@ -260,6 +260,11 @@ export interface Sql {
   <Row = Record<string, SqlValue>>(statement: TemplateStringsArray, ...parameters: SqlParameter[]): Row[];
   /** Names a query of at most 1,000 rows for {@link follow}. This is also a tagged template. */
   live(statement: string | TemplateStringsArray, ...parameters: SqlParameter[]): LiveQuery;
+  /**
+   * Turns a user's text into a value for `MATCH` that finds the rows with all of its words. The last word can be the start of a
+   * longer one. Nothing in the text is an operator, and a text without words matches no row.
+   */
+  searchTerms(text: string): string;
 }
 export const sql: Sql;
 

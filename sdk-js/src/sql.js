@@ -77,4 +77,11 @@ function live(statement, ...parameters) {
   return { statement: text, parameters, [FOLLOW]: () => run(host.sql.follow, text, cells) };
 }
 
-export const sql = /* @__PURE__ */ Object.assign(query, { live });
+/** @param {string} text */
+function searchTerms(text) {
+  // A page that shortens its input can cut an emoji in half.
+  const whole = string(typeof text === 'string' ? text.replace(/[\ud800-\udfff]/gu, ' ') : text, 'a search text');
+  return `"${whole.replaceAll('"', '""').replaceAll('\0', ' ').trim().split(/\s+/).join('" "')}"*`;
+}
+
+export const sql = /* @__PURE__ */ Object.assign(query, { live, searchTerms });

@@ -119,3 +119,12 @@ test('a wrong declaration is refused', (t) => {
   node({});
   assert.throws(() => sql('SELECT id FROM notes'), /has no tables/);
 });
+
+test("search terms find all words of a user's text, and the last as a prefix", () => {
+  node({}, { tables: { notes: { maps: 'note:*', columns: { title: 'text' }, search: ['title'] } } });
+  map('note:a').set('title', 'E-mail or dragons 在北京');
+  const count = (text) => sql`SELECT id FROM notes_search WHERE notes_search MATCH ${sql.searchTerms(text)}`.length;
+  for (const text of ['e-mail drag', ' OR "drag ', '(mail* - ^dragons:', 'or\0mail\ud83d', '北京\u3000dr']) assert.equal(count(text), 1, text);
+  for (const text of ['', ' ', '"', '*', 'drag mail', 'mail NOT x', 'title:mail']) assert.equal(count(text), 0, text);
+  assert.throws(() => sql.searchTerms(undefined), TypeError);
+});

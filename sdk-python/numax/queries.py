@@ -70,5 +70,15 @@ class Sql:
         """Names a query of at most 1,000 rows for `follow`."""
         return LiveQuery(statement, parameters)
 
+    def search_terms(self, text: str) -> str:
+        """Turns a user's text into a value for `MATCH` that finds the rows with all of its words.
+
+        The last word can be the start of a longer one. Nothing in the text is an operator, and a text without words matches no row.
+        """
+        if not isinstance(text, str):
+            raise TypeError(f"a search text must be a str, not {type(text).__name__}")
+        cleaned = "".join(" " if c == "\0" or "\ud800" <= c <= "\udfff" else c for c in text)
+        return '"' + '" "'.join(cleaned.replace('"', '""').split()) + '"*'
+
 
 sql = Sql()

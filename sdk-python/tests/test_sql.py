@@ -30,6 +30,14 @@ class Queries(unittest.TestCase):
         self.assertRaises(Invalid, sql, "SELECT name FROM sqlite_master")
         self.assertEqual(sql("SELECT rank() OVER (ORDER BY value) AS n FROM json_each(?) WHERE value LIKE '%'", '["a"]'), [{"n": 1}])
 
+    def test_search_terms_find_all_words_and_the_last_as_a_prefix(self) -> None:
+        Node(None, tables={"notes": {"maps": "note:*", "columns": {"title": "text"}, "search": ["title"]}})
+        Map("note:a")["title"] = "E-mail or dragons 在北京"
+        found = ["e-mail drag", ' OR "drag ', "(mail* - ^dragons:", "or\0mail\ud83d", "北京\u3000dr"]
+        for text in [*found, "", " ", '"', "*", "drag mail", "mail NOT x", "title:mail"]:
+            rows = sql("SELECT id FROM notes_search WHERE notes_search MATCH ?", sql.search_terms(text))
+            self.assertEqual(len(rows), text in found, ascii(text))
+
     def test_a_row_loses_no_column(self) -> None:
         Node(None)
         self.assertRaisesRegex(Invalid, "two columns named 'id'", sql, "SELECT 0 AS a, 1 AS id, 2 AS id")

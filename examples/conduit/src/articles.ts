@@ -81,14 +81,11 @@ function save(article: string, input: Input, current?: Article): void {
   if (tags) map(`article:${article}`).set('tags', tags);
 }
 
-/** Quotes each word, so that FTS5 reads none as an operator. */
-const searchTerms = (words: string): string => words.split(/\s+/).map((word) => `"${word.replaceAll('"', '""')}"`).join(' ');
-
 export const articles = new Hono<App>();
 
 articles.get('/articles', (c) => list(c, Object.entries(FILTERS).flatMap(([name, condition]): Filter[] => {
   const value = c.req.query(name)?.trim();
-  return value ? [[condition, name === 'search' ? searchTerms(value) : value]] : [];
+  return value ? [[condition, name === 'search' ? sql.searchTerms(value) : value]] : [];
 })));
 
 articles.get('/articles/feed', (c) => list(c, [['a.author IN (SELECT element FROM follows WHERE id = ?)', signedIn(c)]]));

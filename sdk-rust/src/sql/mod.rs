@@ -23,11 +23,13 @@ mod cause;
 #[cfg(feature = "json")]
 mod decode;
 mod params;
+mod search;
 
 pub use crate::bindings::imports::numax::runtime::sql::{Rows, Value};
 use crate::{Result, host};
 use cause::with_cause;
 pub use params::{Params, ToSql};
+pub use search::search_terms;
 
 /// Runs one SELECT statement, and returns its rows as they are. It sees what this node had committed when the call began.
 ///

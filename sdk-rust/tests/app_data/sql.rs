@@ -182,3 +182,18 @@ fn the_test_node_has_the_math_functions_and_the_json_reader_of_the_host() {
     numax::test::tables(POLICY);
     assert_eq!(all::<(f64, f64)>("SELECT floor(6.25), sqrt(6.25)"), [(6.0, 2.5)]);
 }
+
+#[test]
+fn search_terms_find_all_words_and_the_last_as_a_prefix() {
+    numax::test::tables(&format!("{POLICY}search = ['title']"));
+    Map("article:a").set("title", "E-mail or dragons 在北京").unwrap();
+    turn::commit();
+    let search = "SELECT id FROM articles_search WHERE articles_search MATCH :terms";
+    let count = |text: &str| sql::rows(search, [sql::search_terms(text)]).unwrap().rows.len();
+    for text in ["e-mail drag", " OR \"drag ", "(mail* - ^dragons:", "or\0mail", "北京\u{3000}dr"] {
+        assert_eq!(count(text), 1, "{text}");
+    }
+    for text in ["", " ", "\"", "*", "drag mail", "mail NOT x", "title:mail"] {
+        assert_eq!(count(text), 0, "{text}");
+    }
+}

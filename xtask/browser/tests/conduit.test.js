@@ -114,6 +114,7 @@ test('lists, search and counts follow the articles, also after a partition', wit
   assert.deepEqual(await slugs(1, '?author=writer&tag=tea&limit=1&offset=1'), [2, 'green-tea']);
   assert.deepEqual(await slugs(1, '?favorited=reader'), [1, 'green-tea']);
   assert.deepEqual(await slugs(1, '?search=black%20%22tea'), [1, 'black-tea']);
+  assert.deepEqual(await slugs(1, '?search=tea%00%20bla'), [1, 'black-tea']);
 
   await cluster.partitioned(async () => {
     assert.equal((await api(0, 'PUT /articles/green-tea', { token: writer, article: { tagList: ['first'] } })).status, 200);
