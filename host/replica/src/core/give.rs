@@ -150,6 +150,11 @@ impl Core {
 }
 
 impl Pages {
+    /// The pages of rows that no open datastore holds.
+    pub(super) fn of(view: StateView) -> Self {
+        Self { view: Arc::new(view), checked: Arc::default() }
+    }
+
     /// Whether the rows may be sent or merged; verifies their checksum once. Blocks, long.
     pub(crate) fn check(&self) -> Result<(), StateError> {
         let checked = || self.checked.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,16 +1,28 @@
-//! Applies batches to rows without a log, to rebuild an earlier state.
+//! Applies batches to rows without a log, to rebuild an earlier state, and merges such states.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
-use numax_crdt::{Batch, Hlc, NodeId, VersionVector};
-use numax_store::KvBackend;
+use bytes::Bytes;
+use numax_crdt::{Batch, Hlc, NodeId, PageRequest, Range, VersionVector};
+use numax_store::{KvBackend, KvError, Table};
 
-use super::generation::Generation;
+use super::{
+    generation::Generation,
+    give::Pages,
+    merge::Merge,
+    page::{Content, Page},
+    prepare::Unions,
+};
 use crate::{
     applied::Changes,
     config::CoreConfig,
-    error::OpenError,
-    rows::{notes::Notes, state_view::StateView},
+    error::{CoreError, OpenError, StateError},
+    rows::{
+        name::end_of_rows,
+        notes::{Notes, Rule},
+        state_view::StateView,
+        view::{Access, Supplied},
+    },
 };
 
 /// Rows, and bytes of rows, that are kept in memory before they go to the engine.
@@ -49,6 +61,69 @@ impl Rebuilder {
         self.rows.heads.retain(|head| head.origin != batch.origin);
         self.rows.apply(batch.dot(), &batch.heads, &batch.ops, None, &mut Changes::default())?;
         self.rows.stage_heads()?;
+        self.publish()
+    }
+
+    /// Merges these rows with another replica's, as a state transfer does, into the empty engine `into`. Node-local rows are
+    /// left out.
+    ///
+    /// # Errors
+    /// The engine's, and either side does not match its checksum.
+    pub fn merge(mut self, theirs: StateView, into: Arc<dyn KvBackend>) -> Result<Self, OpenError> {
+        // A lost row would look like one that was removed.
+        self.view()?.verify::<KvError>(&[Table::Rows], |_| Ok(()))?;
+        let mut merged = Self { clock: self.clock.max(theirs.clock()), ..Self::new(into)? };
+        let mut vector = self.rows.vector.clone();
+        vector.merge(theirs.vector());
+        for (origin, seq) in vector.iter() {
+            merged.rows.know(*origin, seq, seq);
+        }
+        merged.publish()?;
+        let (pages, mut next) = (Pages::of(theirs), Some(Bytes::new()));
+        while let Some(from) = next {
+            let (knows, needs) = (self.rows.vector.clone(), VersionVector::new());
+            let request = PageRequest { from, knows, needs, abridged: false, max_bytes: BUFFER_BYTES };
+            let page = pages.page(&request).map_err(|error| match error {
+                StateError::Store(error) => error,
+                other => KvError::Corrupt { detail: other.to_string() },
+            })?;
+            let page = Page::decode(page).map_err(|error| KvError::Corrupt { detail: error.to_string() })?;
+            merged.merge_page(&self.rows, &page)?;
+            next = page.to;
+        }
+        Ok(merged)
+    }
+
+    fn merge_page(&mut self, ours: &Generation, page: &Page) -> Result<(), OpenError> {
+        let (supplied, unions) = (Supplied::default(), Unions::new());
+        let to = Some(page.to.clone().unwrap_or_else(end_of_rows));
+        let mut rest = Some(Range { from: page.from.clone(), to, back: false });
+        while let Some(mut range) = rest {
+            let reader = Access::new(&ours.shared, &supplied, true).up_to(BUFFER_BYTES);
+            let own;
+            (own, rest) = reader.rows(&range, BUFFER_ROWS, false).map_err(CoreError::from)?;
+            range.to = rest.as_ref().map(|rest| rest.from.clone()).or(range.to);
+            let mut rows: BTreeMap<&Bytes, (Option<&Bytes>, Option<&Content>)> =
+                own.iter().map(|(name, row)| (name, (Some(row), None))).collect();
+            for (name, content) in page.rows.iter().filter(|(name, _)| range.contains(name)) {
+                rows.entry(name).or_default().1 = Some(content);
+            }
+            let merge = Merge {
+                access: &Access::new(&ours.shared, &supplied, true),
+                rule: Rule::Merge,
+                unions: &unions,
+                we_know: &ours.vector,
+                they_know: &page.vector,
+            };
+            for (name, (own, theirs)) in rows {
+                merge.row(&mut self.rows, &mut Changes::default(), name, own, theirs)?;
+            }
+            self.publish()?;
+        }
+        Ok(())
+    }
+
+    fn publish(&mut self) -> Result<(), OpenError> {
         self.rows.publish(0);
         let is_full = {
             let state = self.rows.shared.state();

@@ -41,6 +41,11 @@ impl StateView {
         &*self.rows
     }
 
+    /// A handle of the view that can outlive this one.
+    pub fn shared_rows(&self) -> Arc<dyn KvRead> {
+        self.rows.clone()
+    }
+
     /// Whether all rows can be read, and match their checksum. Reads everything.
     pub fn is_intact(&self) -> bool {
         self.verify(&Table::ALL, |_| Ok::<_, KvError>(())).is_ok()
