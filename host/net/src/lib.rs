@@ -41,4 +41,4 @@ pub use net::{
 pub use peer_addr::{PeerAddr, PeerAddrError};
 pub use tls::{ALPN, Refusal, Role};
 pub use transport::{Protocol, TransportSettings};
-pub use trust::{REVOKED_FILE, Retirement, Revocations};
+pub use trust::{REVOKED_FILE, Retirement, Revocations, store_revocations, stored_revocations};

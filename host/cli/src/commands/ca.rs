@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use numax_crdt::NodeId;
 use numax_net::ca::{self, CA_CERTIFICATE, CaOptions, IssueOptions, Issued};
 use numax_net::identity::FOLDER;
-use numax_net::{AUTHORITY_FILE, CERTIFICATE_FILE, IdentityError, NodeKey};
+use numax_net::{AUTHORITY_FILE, CERTIFICATE_FILE, IdentityError, NodeKey, REVOKED_FILE};
 use serde_json::json;
 
 use super::trust::{self, InviteArgs, RenewArgs, RevokeArgs, validity};
@@ -221,7 +221,11 @@ fn issue_for(
     record::note(authority, issued.node, &format!("was certified for {}", request.display()));
     said(&issued, &paths, as_json);
     if !as_json {
-        eprintln!("next: copy both files into the `identity` folder of that node's datastore");
+        let files = match out.join(REVOKED_FILE).exists() {
+            true => format!("both files and {}", out.join(REVOKED_FILE).display()),
+            false => "both files".to_owned(),
+        };
+        eprintln!("next: copy {files} into the `identity` folder of that node's datastore");
     }
     Ok(())
 }

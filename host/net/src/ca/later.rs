@@ -94,7 +94,12 @@ impl Authority {
         if dir.join(AUTHORITY_FILE).exists() && show(&dir)?.node.0 != self.id {
             return Err(IdentityError::OtherAuthority { path: datastore.to_owned() });
         }
-        self.revoked()?.add_to(&dir, self.public_key())
+        self.add_revoked_to(&dir)
+    }
+
+    pub(super) fn add_revoked_to(&self, dir: &Path) -> Result<(), IdentityError> {
+        let revoked = self.revoked()?;
+        if revoked.is_empty() { Ok(()) } else { revoked.add_to(dir, self.public_key()) }
     }
 
     fn public_key(&self) -> &[u8] {

@@ -261,11 +261,17 @@ pub fn issue(
         Authority::open(authority)?;
         request(&NodeKey::load_or_create(datastore)?)?
     };
-    issue_for(authority, &request, options, &out.map_or_else(|| datastore.join(FOLDER), Path::to_owned))
+    let issued =
+        issue_for(authority, &request, options, &out.map_or_else(|| datastore.join(FOLDER), Path::to_owned))?;
+    if out.is_some() {
+        // A node reads such a list only in its datastore.
+        Authority::open(authority)?.revoked()?.store_in(datastore, issued.0.authority_id)?;
+    }
+    Ok(issued)
 }
 
 /// Issues a certificate for a signing request (PEM) and puts certificate and authority into a folder, for the node that
-/// the request came from.
+/// the request came from. The folder also gets the list of revoked nodes, if there are any.
 ///
 /// # Errors
 /// See [`Authority::open`] and [`Authority::sign`].
@@ -275,16 +281,19 @@ pub fn issue_for(
     options: &IssueOptions,
     dir: &Path,
 ) -> Result<(Issued, [PathBuf; 2]), IdentityError> {
-    let issued = Authority::open(authority)?.sign(request, options)?;
+    let authority = Authority::open(authority)?;
+    let issued = authority.sign(request, options)?;
     if !dir.exists() {
         files::private_dir(dir)?;
     }
-    let _lock = files::lock(dir)?;
     let paths = [dir.join(CERTIFICATE_FILE), dir.join(AUTHORITY_FILE)];
     if inspect(&paths[1]).is_ok_and(|before| before.node.0 != issued.authority_id) {
         // Nothing that the authority before has signed counts any more. Most nodes have no such list.
         let _ = std::fs::remove_file(dir.join(crate::REVOKED_FILE));
     }
+    // The node may have no peer that knows them, as after the loss of a cluster.
+    authority.add_revoked_to(dir)?;
+    let _lock = files::lock(dir)?;
     files::write(&paths[0], issued.certificate.as_bytes(), false)?;
     files::write(&paths[1], issued.authority.as_bytes(), false)?;
     Ok((issued, paths))

@@ -3,6 +3,7 @@
 mod reload;
 mod retirement;
 mod revocations;
+mod stored;
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -12,6 +13,7 @@ use rustls::pki_types::{CertificateDer, UnixTime};
 pub(crate) use reload::{Reloader, save_and_revoke};
 pub use retirement::Retirement;
 pub use revocations::{REVOKED_FILE, Revocations};
+pub use stored::{store_revocations, stored_revocations};
 
 use crate::{Credentials, Refusal, Role, identity::node_of_certificate, tls::verify_chain};
 

@@ -115,10 +115,8 @@ impl Reloader {
     }
 }
 
-/// The file of every revocation that the node has heard of under its authority. Operators overwrite [`REVOKED_FILE`] when
-/// they like.
 fn known_file(datastore: &Path, credentials: &Credentials) -> PathBuf {
-    datastore.join(FOLDER).join(format!("revoked-by-{}.txt", NodeId(credentials.authority_id()).short()))
+    super::stored::known_file(datastore, &NodeId(credentials.authority_id()).short())
 }
 
 /// Adds verified revocations to the datastore's file, and then puts them in force. Blocks.
