@@ -55,10 +55,15 @@ impl Ranking {
         self.0.iter().filter(move |release| !superseded.contains(&release.id()))
     }
 
-    /// The releases that lost against a concurrent one. A replayed record that had been deleted is among them.
+    /// The releases that lost against a concurrent one. A release below a missing record is not among them, because that record may
+    /// supersede it, as after a restore to the past.
     pub fn lost(&self) -> impl Iterator<Item = &Release> {
-        let current = self.current().map(|release| release.id());
-        self.heads().filter(move |release| Some(release.id()) != current)
+        let (current, ids) =
+            (self.current().map(|it| it.id()), BTreeSet::from_iter(self.0.iter().map(|it| it.id())));
+        let after_gap = self.0.iter().find(|it| it.statement().supersedes.iter().any(|id| !ids.contains(id)));
+        let lowest = after_gap.map_or(0, |release| release.statement().number);
+        self.heads()
+            .filter(move |release| Some(release.id()) != current && release.statement().number >= lowest)
     }
 
     /// The releases beyond the last [`KEPT`].

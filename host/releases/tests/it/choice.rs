@@ -12,7 +12,8 @@ fn every_order_of_arrival_gives_the_same_winner_and_loser() {
     let right = signer.sign(Statement { created_ms: 9, ..statement(2, "right", &[&base]) });
     let left_again = signer.sign(statement(3, "left again", &[&left]));
     let merged = signer.sign(statement(4, "merged", &[&left_again, &right]));
-    let cases: [(Vec<&Record>, &Record, Vec<&Record>); 4] = [
+    let cases: [(Vec<&Record>, &Record, Vec<&Record>); 5] = [
+        (vec![&base, &left_again], &left_again, vec![]),
         (vec![&base, &left], &left, vec![]),
         (vec![&base, &left, &right], &right, vec![&left]),
         (vec![&base, &left, &right, &left_again], &left_again, vec![&right]),
