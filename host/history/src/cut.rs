@@ -90,12 +90,12 @@ impl Cut {
         }
     }
 
-    /// Notes the end of an archived log, of which batches after the time may have been left out.
-    pub(crate) fn end_archive(&mut self, archived: &VersionVector, to_ms: u64) {
+    /// Notes the end of an archived log, of which batches after the time may have been left out. The archive has the
+    /// batches of peers up to `heard_ms`.
+    pub(crate) fn end_archive(&mut self, archived: &VersionVector, heard_ms: u64) {
         self.logged.merge(archived);
         self.hole.take_if(|hole| self.logged.covers_vector(&hole.missing));
-        self.floor_ms = self.floor_ms.max(to_ms);
-        self.heard_ms = self.heard_ms.max(to_ms);
+        (self.floor_ms, self.heard_ms) = (heard_ms, heard_ms);
     }
 
     /// The time after which the log lacks batches, if it lacks any.

@@ -8,14 +8,6 @@ use numax_store_tools::{RestError, names::time};
 /// Why the past cannot be read. Nothing was changed. Times are Unix milliseconds.
 #[derive(Debug, thiserror::Error)]
 pub enum HistoryError {
-    /// The text is not a time.
-    #[error(
-        "{text:?} is not a time; use RFC 3339, such as 2026-03-01T14:30:00Z, or a form such as \"10m ago\""
-    )]
-    NotATime {
-        /// What was given.
-        text: String,
-    },
     /// The time has not come yet.
     #[error("{} is in the future; the time here is {}", time(*.at_ms), time(*.now_ms))]
     Future {

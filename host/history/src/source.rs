@@ -51,6 +51,8 @@ pub trait Base: Send + Sync {
 pub struct Archived {
     /// When it was last copied, in Unix milliseconds.
     pub to_ms: u64,
+    /// The time of the last batch that it has from another node.
+    pub heard_ms: u64,
     /// The batches of the base and of the whole archived log after it.
     pub vector: VersionVector,
     /// Whether the datastore's own log continues it. Otherwise a gap follows.

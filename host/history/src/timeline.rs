@@ -157,7 +157,9 @@ impl Timeline {
         let archived = base.archived();
         if let Some(archived) = &archived {
             base.read_archived(until_ms, progress, &mut |bytes| take(&mut cut, bytes))?;
-            cut.end_archive(&archived.vector, archived.to_ms);
+            // The node may have copied its log while it was cut off, so only a peer's batch shows how far the archive is complete.
+            let is_continued = archived.is_current && self.datastore.is_some();
+            cut.end_archive(&archived.vector, if is_continued { archived.heard_ms } else { archived.to_ms });
             if !archived.is_current || self.datastore.is_none() {
                 return Ok(Followed { gap_after_ms: cut.gap_after_ms().or(Some(archived.to_ms)), cut });
             }

@@ -7,7 +7,7 @@ use numax_introspect::{
 };
 use numax_net::PeerAddr;
 use numax_runtime::Module;
-use numax_snapshots::{CreateOptions, Location, quiet};
+use numax_snapshots::{Location, quiet};
 use numax_tasks::spawn_blocking;
 use tokio::sync::mpsc::Sender;
 
@@ -211,8 +211,7 @@ impl RuntimeControl for Modules {
             Some(other) => {
                 let replica = self.node().open().await.map_err(unavailable)?;
                 blocking(move || {
-                    let options =
-                        CreateOptions { cluster: crate::cluster_of(&config), ..CreateOptions::default() };
+                    let options = config.snapshot_options(replica.node())?;
                     config.snapshots_at(&other)?.create(&replica, &options, &quiet)
                 })
                 .await?

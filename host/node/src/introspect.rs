@@ -210,6 +210,7 @@ impl RuntimeIntrospection for Modules {
         }
         let snapshots = node.snapshots().stats();
         troubles.extend(failed_snapshot(snapshots));
+        troubles.extend(node.snapshots().troubles());
         troubles.extend(node.archiver().troubles());
         let cluster = node.cluster_address().and_then(|address| address.listen);
         let http = self.http_address().map(|address| config.http_url(config.http_front.unwrap_or(address)));
@@ -244,6 +245,7 @@ impl RuntimeIntrospection for Modules {
 
     async fn diagnose(&self) -> NodeFacts {
         self.node().archiver().refresh().await;
+        self.node().snapshots().refresh().await;
         if let Some(inspector) = self.node().inspector() {
             inspector.refresh_reports().await;
         }

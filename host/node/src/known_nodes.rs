@@ -3,7 +3,7 @@
 //! The member list is only in memory and drops a lost node after a day. Commands must still find that node by its name.
 //! Membership and replication never read this file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
@@ -12,6 +12,7 @@ use numax_crdt::NodeId;
 use numax_introspect::KnownNode;
 use numax_introspect::format::now_ms;
 use numax_net::NetHandle;
+use numax_snapshots::facts::Member;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
@@ -40,6 +41,10 @@ pub(crate) struct KnownNodes {
     file: PathBuf,
     nodes: Mutex<BTreeMap<NodeId, Entry>>,
     changed: Notify,
+    /// When the file was read, in Unix milliseconds.
+    loaded_ms: u64,
+    /// The nodes that any of the datastore's authorities had revoked then, and that have not been seen since.
+    revoked: Mutex<BTreeSet<NodeId>>,
 }
 
 impl KnownNodes {
@@ -51,24 +56,64 @@ impl KnownNodes {
             Stored::default()
         });
         let nodes = nodes.into_iter().filter_map(|(id, entry)| Some((id.parse().ok()?, entry))).collect();
-        Arc::new(Self { file, nodes: Mutex::new(nodes), changed: Notify::new() })
+        let lists = numax_net::stored_revocations(datastore, None).unwrap_or_default();
+        let revoked =
+            Mutex::new(lists.values().flat_map(BTreeMap::keys).filter_map(|id| id.parse().ok()).collect());
+        Arc::new(Self {
+            revoked,
+            file,
+            nodes: Mutex::new(nodes),
+            changed: Notify::new(),
+            loaded_ms: now_ms(),
+        })
     }
 
     pub(crate) fn all(&self) -> BTreeMap<NodeId, Entry> {
         lock(&self.nodes).clone()
     }
 
+    /// The nodes as a backup holds them.
+    pub(crate) fn members(&self) -> BTreeMap<String, Member> {
+        let member = |Entry { name, addresses, seen_ms }| Member { name, addresses, seen_ms };
+        self.all().into_iter().map(|(id, entry)| (id.to_string(), member(entry))).collect()
+    }
+
+    /// Adds the members of a backup that are not known yet, and writes the file. Blocks.
+    pub(crate) fn add_former(&self, members: &BTreeMap<String, Member>) -> io::Result<()> {
+        for (id, Member { name, addresses, seen_ms }) in members.clone() {
+            if let Ok(id) = id.parse() {
+                // Another machine's clock may be ahead, and this node has not met the member since the restore.
+                let seen_ms = seen_ms.min(self.loaded_ms);
+                lock(&self.nodes).entry(id).or_insert(Entry { name, addresses, seen_ms });
+            }
+        }
+        if members.is_empty() { Ok(()) } else { state_file::write(&self.file, &self.stored()) }
+    }
+
+    fn stored(&self) -> Stored {
+        Stored { nodes: self.all().into_iter().map(|(id, entry)| (id.to_string(), entry)).collect() }
+    }
+
+    /// Whether nobody should wait for a node: it is retired, or it was revoked before the cluster got its present authority.
+    pub(crate) fn is_gone(&self, id: NodeId, net: &NetHandle) -> bool {
+        net.is_retired(id) || !net.is_revoked(id) && lock(&self.revoked).contains(&id)
+    }
+
     /// Whether there are other nodes, and every one of them is retired.
     pub(crate) fn are_all_retired(&self, net: &NetHandle) -> bool {
         let nodes = lock(&self.nodes);
         let mut others = nodes.keys().filter(|id| **id != net.node_id()).peekable();
-        others.peek().is_some() && others.all(|id| net.is_retired(*id))
+        others.peek().is_some() && others.all(|id| self.is_gone(*id, net))
     }
 
     pub(crate) fn note(&self, id: NodeId, name: &str, addresses: &[String]) {
+        lock(&self.revoked).remove(&id);
         let mut nodes = lock(&self.nodes);
         let entry = Entry { name: name.to_owned(), addresses: addresses.to_vec(), seen_ms: now_ms() };
-        if nodes.insert(id, entry).is_none_or(|old| old.name != name || old.addresses != addresses) {
+        // A restore asks whether two nodes have met since one of them started.
+        let is_news =
+            |old: Entry| old.name != name || old.addresses != addresses || old.seen_ms < self.loaded_ms;
+        if nodes.insert(id, entry).is_none_or(is_news) {
             self.changed.notify_one();
         }
         if nodes.len() > MAX_NODES
@@ -82,9 +127,8 @@ impl KnownNodes {
     pub(crate) async fn keep_saved(self: Arc<Self>) {
         loop {
             self.changed.notified().await;
-            let nodes = self.all().into_iter().map(|(id, entry)| (id.to_string(), entry)).collect();
-            let file = self.file.clone();
-            let saved = numax_tasks::spawn_blocking(move || state_file::write(&file, &Stored { nodes }));
+            let (file, stored) = (self.file.clone(), self.stored());
+            let saved = numax_tasks::spawn_blocking(move || state_file::write(&file, &stored));
             if let Ok(Err(error)) = saved.await {
                 tracing::warn!("{error}; after a restart, former members can be named only by their ids");
             }

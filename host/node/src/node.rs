@@ -90,7 +90,7 @@ impl Node {
         let (bus, settings) = (Bus::default(), follow(config));
         bus.copies().configure(copies);
         let history = Arc::<History>::default();
-        let claims = ClaimService::new(config, datastore.clone(), false);
+        let claims = ClaimService::new(config, datastore.clone(), false)?;
         let cluster = match config.clustered() {
             true => Some(Arc::new(
                 ClusterHandle::start(settings.clone(), &datastore, &bus, history.clone(), &claims).await?,
@@ -114,7 +114,13 @@ impl Node {
             })?;
             cluster.net.discover(added.discovery());
             added_peers = Some(Arc::new(added));
+            archiver.follow_retirements(cluster.net.clone(), cluster.inspector.known_nodes().clone());
+            cluster.net.spawn(claims.clone().await_members(cluster.inspector.clone()));
         }
+        let weak = cluster.as_ref().map(Arc::downgrade).unwrap_or_default();
+        snapshots.schedule_unless(move || {
+            weak.upgrade().is_some_and(|cluster| !cluster.is_caught_up() || cluster.is_behind_after_restart())
+        });
         let expiry =
             Expiry::start(datastore.clone(), cluster.as_ref().map(|cluster| cluster.inspector.clone()));
         let leftovers =
@@ -160,9 +166,10 @@ impl Node {
         refuse_prerelease(config)?;
         let datastore = Datastore::new(config, Some(world));
         let snapshots = Snapshots::start(config, datastore.clone())?;
+        snapshots.schedule_unless(|| false);
         let (_, settings) = watch::channel(config.clone());
         Ok(Self {
-            claims: ClaimService::new(config, datastore.clone(), true),
+            claims: ClaimService::new(config, datastore.clone(), true)?,
             archiver: Archiver::off(datastore.clone()),
             datastore,
             cluster: None,

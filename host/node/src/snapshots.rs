@@ -2,33 +2,42 @@
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use numax_crdt::NodeId;
-use numax_net::{ClusterName, Credentials};
+use numax_introspect::Trouble;
 use numax_replica::at_rest::now_ms;
-use numax_snapshots::{CreateOptions, Found, Location, Manifest, Repository, Snapshot, SnapshotError, quiet};
+use numax_snapshots::{
+    CreateOptions, Found, Inventory, Location, Manifest, Repository, Snapshot, SnapshotError, quiet,
+};
 use numax_store::Engine;
 
 use crate::NodeError;
 use crate::config::NodeConfig;
-use crate::datastore::Datastore;
+use crate::datastore::{Datastore, Open};
+use crate::lock::lock;
 
 /// The folder's name in a datastore, when nobody names another.
 const FOLDER: &str = "snapshots";
-/// How long to wait before listing the earlier snapshots again, if the folder or bucket cannot be read at start.
-const LIST_RETRY: Duration = Duration::from_secs(60);
+/// How often the node checks that its snapshots are still there. A check lists the location, and reads only new manifests.
+const CHECK_INTERVAL: Duration = Duration::from_secs(60);
+/// The shortest time between two checks that `numax status` causes, and how long it waits for one.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
+const REFRESH_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Creates and lists the snapshots of a running node.
 pub struct Snapshots {
     datastore: Arc<Datastore>,
     repository: Repository,
-    keep: usize,
-    cluster: Option<String>,
+    config: NodeConfig,
+    /// Whether the node may lack writes that its peers have. Set once the cluster has started.
+    is_catching_up: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
+    inventory: Mutex<Inventory>,
+    /// When [`refresh`](Self::refresh) last began a check.
+    checked: Mutex<Option<Instant>>,
     /// Serialises creating and pruning.
     writing: tokio::sync::Mutex<()>,
     stats: Mutex<SnapshotStats>,
-    /// The background task: it finds the last snapshot and runs the schedule.
+    /// The background task: it checks the snapshots and runs the schedule.
     task: OnceLock<tokio::task::AbortHandle>,
 }
 
@@ -75,19 +84,6 @@ impl NodeConfig {
     }
 }
 
-/// The cluster that a node's certificate belongs to, if it has one by an authority of its own. Reads files.
-#[must_use]
-pub fn cluster_of(config: &NodeConfig) -> Option<String> {
-    let files = config.tls_files();
-    let datastore = &config.datastore.value;
-    if files.certificate.is_none() && !Credentials::present(datastore) {
-        return None;
-    }
-    let credentials = Credentials::from_files(datastore, &files).ok()?;
-    let name = config.cluster.value.clone().or_else(|| ClusterName::of(datastore).ok()?).unwrap_or_default();
-    Some(NodeId(name.id_under(credentials.authority_id())).to_string())
-}
-
 impl Snapshots {
     /// Starts the background task. Needs a tokio runtime.
     ///
@@ -97,18 +93,25 @@ impl Snapshots {
         let this = Arc::new(Self {
             datastore,
             repository: config.snapshots()?,
-            keep: config.snapshot_keep.value.max(1),
-            cluster: cluster_of(config),
+            config: config.clone(),
+            is_catching_up: OnceLock::new(),
+            inventory: Mutex::default(),
+            checked: Mutex::default(),
             writing: tokio::sync::Mutex::default(),
             stats: Mutex::default(),
             task: OnceLock::new(),
         });
         let (background, interval) = (this.clone(), config.snapshot_interval.value);
         let task = numax_tasks::spawn(async move {
-            tokio::join!(background.find_last_success(), background.run_schedule(interval));
+            tokio::join!(background.keep_checking(interval), background.run_schedule(interval));
         });
         let _ = this.task.set(task.abort_handle());
         Ok(this)
+    }
+
+    /// Starts the scheduled snapshots, which are skipped while the function returns true.
+    pub(crate) fn schedule_unless(&self, is_catching_up: impl Fn() -> bool + Send + Sync + 'static) {
+        let _ = self.is_catching_up.set(Box::new(is_catching_up));
     }
 
     /// Creates a snapshot in the datastore's own engine and returns its manifest.
@@ -167,19 +170,71 @@ impl Snapshots {
         }
     }
 
-    async fn find_last_success(&self) {
-        self.datastore.wait().await;
-        let Some(node) = self.datastore.opened().map(|open| open.node.to_string()) else { return };
-        while self.stats().last_success_ms == 0 {
-            if let Ok(found) = self.list().await {
-                let manifests = found.iter().flat_map(|found| &found.snapshot).map(Snapshot::manifest);
-                let own = manifests.filter(|manifest| manifest.node == node);
-                let mut stats = self.lock_stats();
-                stats.last_success_ms = own.map(|own| own.created_ms).fold(stats.last_success_ms, u64::max);
-                return;
-            }
-            tokio::time::sleep(LIST_RETRY).await;
+    /// What an operator should know about the snapshots that are there, and those that are not.
+    pub(crate) fn troubles(&self) -> Vec<Trouble> {
+        let Some(open) = self.datastore.opened() else { return Vec::new() };
+        let inventory = lock(&self.inventory);
+        let lost = inventory.lost().map(|place| Trouble {
+            what: format!("its newest snapshot, {place}, is missing or incomplete"),
+            next: "find out what deletes the files, and run `numax snapshot create`".to_owned(),
+        });
+        let is_scheduled = self.config.snapshot_interval.value.is_some();
+        let kept = is_scheduled.then(|| inventory.last_copy(self.keep(), open.replica.vector())).flatten();
+        let kept = kept.map(|snapshot| Trouble {
+            what: format!(
+                "its snapshot {} has writes that this node lacks, so it is not pruned",
+                snapshot.place()
+            ),
+            next: "let the node catch up, or restore that snapshot; delete it if those writes are not wanted"
+                .to_owned(),
+        });
+        lost.into_iter().chain(kept).collect()
+    }
+
+    /// Checks the snapshots now, for an operator who asks. It gives up on a slow location, and while a snapshot is being written.
+    pub(crate) async fn refresh(self: &Arc<Self>) {
+        let is_due = lock(&self.checked).is_none_or(|at| at.elapsed() >= REFRESH_INTERVAL);
+        if is_due && self.datastore.opened().is_some() && self.writing.try_lock().is_ok() {
+            *lock(&self.checked) = Some(Instant::now());
+            let this = self.clone();
+            let check = numax_tasks::spawn_with_result(async move { this.maintain(None).await });
+            let _ = tokio::time::timeout(REFRESH_TIMEOUT, check).await;
         }
+    }
+
+    fn keep(&self) -> usize {
+        self.config.snapshot_keep.value.max(1)
+    }
+
+    async fn keep_checking(self: &Arc<Self>, interval: Option<Duration>) {
+        self.datastore.wait().await;
+        loop {
+            // A location that cannot be read is reported by the next snapshot.
+            let _ = self.maintain(None).await;
+            tokio::time::sleep(
+                interval.unwrap_or(CHECK_INTERVAL).clamp(Duration::from_secs(1), CHECK_INTERVAL),
+            )
+            .await;
+        }
+    }
+
+    /// Brings the inventory up to date. With `keep`, it then prunes this node's snapshots, but not those of others in the location.
+    async fn maintain(self: &Arc<Self>, keep: Option<usize>) -> Result<(), NodeError> {
+        let _writing = self.writing.lock().await;
+        let (this, replica) = (self.clone(), self.datastore.open().await?.replica.clone());
+        self.blocking(move |repository| {
+            let mut inventory = lock(&this.inventory).clone();
+            let mut result = inventory.refresh(repository, replica.node());
+            if let (Ok(()), Some(keep)) = (&result, keep) {
+                result = inventory.prune(repository, keep, replica.vector(), &this.config.snapshot_scratch());
+            }
+            if result.is_ok() {
+                this.lock_stats().last_success_ms = inventory.newest_ms();
+            }
+            *lock(&this.inventory) = inventory;
+            result
+        })
+        .await
     }
 
     async fn run_schedule(self: &Arc<Self>, interval: Option<Duration>) {
@@ -190,32 +245,32 @@ impl Snapshots {
         ticks.tick().await;
         loop {
             ticks.tick().await;
-            // A datastore that was never opened has no new data.
-            if self.datastore.opened().is_none() {
+            // A datastore that was never opened has no new data. One that is catching up would push better snapshots out.
+            let is_current = |open: &Open| open.replica.transfer_state().is_none();
+            if !self.datastore.opened().is_some_and(is_current)
+                || self.is_catching_up.get().is_none_or(|is| is())
+            {
                 continue;
             }
-            match self.create().await {
-                Ok(made) => self.prune(made.node).await,
-                Err(error) => tracing::error!("cannot create the scheduled snapshot: {error}"),
+            if let Err(error) = self.create().await {
+                tracing::error!("cannot create the scheduled snapshot: {error}");
+            } else if let Err(error) = self.maintain(Some(self.keep())).await {
+                tracing::warn!("old snapshots cannot be removed: {error}");
             }
         }
     }
 
     async fn write(&self, engine: Option<Engine>) -> Result<Snapshot, NodeError> {
         let _writing = self.writing.lock().await;
-        let replica = self.datastore.open().await?.replica.clone();
-        let options = CreateOptions { engine, cluster: self.cluster.clone() };
-        self.blocking(move |repository| repository.create(&replica, &options, &quiet)).await
-    }
-
-    /// Removes the oldest snapshots of this node only, because the location may be shared.
-    async fn prune(&self, node: String) {
-        let _writing = self.writing.lock().await;
-        let keep = self.keep;
-        match self.blocking(move |repository| repository.prune(keep, Some(&node))).await {
-            Ok(removed) => removed.iter().for_each(|id| tracing::info!(id, "an old snapshot was removed")),
-            Err(error) => tracing::warn!("old snapshots cannot be removed: {error}"),
-        }
+        let (replica, config) = (self.datastore.open().await?.replica.clone(), self.config.clone());
+        let creating = self.blocking(move |repository| {
+            let options = CreateOptions { engine, ..config.snapshot_options(replica.node())? };
+            let snapshot = repository.create(&replica, &options, &quiet)?;
+            Ok((snapshot.contents()?, snapshot))
+        });
+        let (contents, snapshot) = creating.await?;
+        lock(&self.inventory).add_new(snapshot.clone(), contents);
+        Ok(snapshot)
     }
 
     async fn blocking<T: Send + 'static>(

@@ -7,7 +7,8 @@ use numax_replica::{
 use numax_store::{Engine, Filler, Table};
 
 use crate::{
-    Progress, SnapshotError,
+    Facts, Progress, SnapshotError,
+    facts::Contents,
     manifest::{Counts, Manifest},
     shelf::Draft,
 };
@@ -19,6 +20,8 @@ pub struct CreateOptions {
     pub engine: Option<Engine>,
     /// The cluster that the node belongs to, if that is known.
     pub cluster: Option<String>,
+    /// What the node knows about that cluster.
+    pub facts: Option<Facts>,
 }
 
 /// Writes the rows of a datastore into a draft.
@@ -31,15 +34,16 @@ pub(crate) fn write(
     let created_ms = now_ms();
     let engine = options.engine.unwrap_or_else(|| replica.engine());
     let view = replica.view().map_err(OpenError::from)?;
-    let counts = write_rows(draft, &view, engine, || replica.is_closed(), progress)?;
+    let counts = write_rows(draft, &view, engine, options, || replica.is_closed(), progress)?;
     Ok(Manifest::new(created_ms, options.cluster.clone(), replica.node(), engine, counts))
 }
 
-/// Copies all rows of a view into a draft.
+/// Copies all rows of a view into a draft, and adds the facts.
 pub(crate) fn write_rows(
     draft: &Draft,
     view: &StateView,
     engine: Engine,
+    options: &CreateOptions,
     is_closed: impl Fn() -> bool,
     progress: Progress<'_>,
 ) -> Result<Counts, SnapshotError> {
@@ -56,5 +60,6 @@ pub(crate) fn write_rows(
         Ok(())
     })?;
     filler.finish()?;
+    Contents::new(view.vector().clone(), options.facts.clone()).store(draft.path())?;
     Ok(counts)
 }

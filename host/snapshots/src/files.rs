@@ -208,6 +208,22 @@ pub(crate) fn verify(
     })
 }
 
+/// Reads one small file of a manifest, and compares it.
+pub(crate) fn read(
+    manifest: &Manifest,
+    file: &FileEntry,
+    from: &dyn Source,
+) -> Result<Vec<u8>, SnapshotError> {
+    let (only, mut content) = (Manifest { files: vec![file.clone()], ..manifest.clone() }, Vec::new());
+    for piece in pieces(&only, from)? {
+        piece.verify(from, &mut Vec::new(), |block, _| {
+            content.extend_from_slice(block);
+            Ok(())
+        })?;
+    }
+    Ok(content)
+}
+
 /// Copies all files of a manifest into a directory that has none of them, comparing what it reads. What is there
 /// afterwards is synced, with its names.
 pub(crate) fn copy(

@@ -46,7 +46,7 @@ fn read(file: &[u8]) -> Result<Vec<Row>, SnapshotError> {
 }
 
 fn write(rows: &[Row]) -> std::io::Result<Vec<u8>> {
-    let mut packer = Packer::new(Vec::new(), &manifest_of(rows))?;
+    let mut packer = Packer::new(Vec::new(), &manifest_of(rows), None)?;
     rows.iter().try_for_each(|row| packer.put(row))?;
     Ok(packer.finish()?.0)
 }

@@ -6,6 +6,7 @@
 //!   - a bucket: the same names as objects of a store that speaks S3. The manifest is put last.
 //! - [`Snapshot`] is one of them: to be [verified](Snapshot::verify), [restored](Snapshot::restore),
 //!   exported, or [read row by row](Snapshot::each_row).
+//! - [`Facts`] are what a snapshot records about its cluster.
 //! - [`Objects`] are plain files in the same place, for the log archive.
 //! - [`portable`] is the one-file form, which no engine is needed to understand.
 
@@ -15,17 +16,20 @@
 mod bucket;
 mod create;
 mod error;
+pub mod facts;
 mod files;
 mod folder;
 #[doc(hidden)]
 pub mod fuzz;
 mod id;
+mod inventory;
 mod location;
 mod manifest;
 mod objects;
 pub mod portable;
 mod repository;
 mod restore;
+mod retention;
 mod rows;
 mod shelf;
 mod snapshot;
@@ -34,11 +38,14 @@ mod variables;
 
 pub use create::CreateOptions;
 pub use error::SnapshotError;
+pub use facts::Facts;
+pub use inventory::Inventory;
 pub use location::{BucketUrl, Location, LocationError};
 pub use manifest::{FileEntry, Manifest};
 pub use objects::Objects;
 pub use repository::Repository;
-pub use restore::{RestoreOptions, Restored};
+pub use restore::{BeforeSwitch, RestoreOptions, Restored};
+pub use retention::LastCopies;
 pub use rows::OpenCopy;
 pub use snapshot::{Found, Snapshot};
 pub use variables::AwsVariables;

@@ -125,7 +125,7 @@ impl Repository {
         is_cancelled: &dyn Fn() -> bool,
     ) -> Result<Snapshot, SnapshotError> {
         let (draft, engine) = (self.0.begin()?, options.engine.unwrap_or_default());
-        let counts = create::write_rows(&draft, rows, engine, is_cancelled, &quiet)?;
+        let counts = create::write_rows(&draft, rows, engine, options, is_cancelled, &quiet)?;
         let manifest = Manifest::new(created_ms, options.cluster.clone(), node, engine, counts);
         let manifest = draft.seal(manifest, &quiet)?;
         self.0.absent(&manifest.id)?;
@@ -160,6 +160,14 @@ impl Repository {
         let all = ids.into_iter().zip(loaded).map(|(id, snapshot)| Found { id, snapshot });
         // Other programs have a manifest.json too, and their folders are not damaged snapshots.
         Ok(all.filter(|found| found.snapshot.is_ok() || id::is_generated(&found.id)).collect())
+    }
+
+    /// The names of the snapshots, oldest first. It reads no manifest.
+    ///
+    /// # Errors
+    /// The place cannot be read.
+    pub fn ids(&self) -> Result<Vec<String>, SnapshotError> {
+        self.0.ids()
     }
 
     /// The snapshot with exactly this id. Unlike [`find`](Self::find), it lists nothing.
@@ -212,14 +220,17 @@ impl Repository {
     /// When one cannot be removed.
     pub fn prune(&self, keep: usize, node: Option<&str>) -> Result<Vec<String>, SnapshotError> {
         let removable = |Found { id, snapshot }| {
-            let snapshot: Snapshot = snapshot.ok()?;
-            let is_original = snapshot.manifest.id == id && !snapshot.path().is_some_and(Path::is_symlink);
-            (is_original && node.is_none_or(|node| snapshot.manifest.node == node))
-                .then_some(snapshot.manifest)
+            snapshot.ok().filter(|it: &Snapshot| {
+                it.is_original(&id) && node.is_none_or(|node| it.manifest.node == node)
+            })
         };
-        let mut manifests: Vec<_> = self.list()?.into_iter().filter_map(removable).collect();
-        manifests.truncate(manifests.len().saturating_sub(keep));
-        manifests.into_iter().map(|manifest| self.0.remove(&manifest).map(|()| manifest.id)).collect()
+        let mut snapshots = Vec::from_iter(self.list()?.into_iter().filter_map(removable));
+        snapshots.truncate(snapshots.len().saturating_sub(keep));
+        snapshots.into_iter().map(|snapshot| self.remove(&snapshot).map(|()| snapshot.manifest.id)).collect()
+    }
+
+    pub(crate) fn remove(&self, snapshot: &Snapshot) -> Result<(), SnapshotError> {
+        self.0.remove(&snapshot.manifest)
     }
 }
 

@@ -2,12 +2,12 @@
 
 use std::{cell::RefCell, fs, path::Path, path::PathBuf};
 
-use numax_crdt::NodeId;
-use numax_replica::engine_of;
+use numax_crdt::{NodeId, VersionVector};
+use numax_replica::{at_rest::StateView, engine_of};
 use numax_store::{Engine, Filler};
 use numax_store_tools::put::{put, remove_local};
 
-use crate::{Progress, Snapshot, SnapshotError, error::failed, files};
+use crate::{Progress, Snapshot, SnapshotError, error::failed, facts, files};
 
 /// Room that is left beside what a restore needs.
 const SPARE: u64 = 16 << 20;
@@ -25,6 +25,25 @@ pub struct RestoreOptions {
     /// Takes a snapshot of another cluster, too.
     pub other_cluster: bool,
 }
+
+impl RestoreOptions {
+    /// Refuses a backup of another cluster, unless that is allowed.
+    ///
+    /// # Errors
+    /// [`SnapshotError::OtherCluster`].
+    pub fn check_cluster(&self, found: Option<&str>) -> Result<(), SnapshotError> {
+        match (found, &self.cluster) {
+            (Some(found), Some(want)) if found != want && !self.other_cluster => {
+                Err(SnapshotError::OtherCluster { found: found.to_owned(), want: want.clone() })
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Called with the restored batches when the new rows are complete, and before they replace the old ones. The datastore is locked.
+/// An error cancels the restore.
+pub type BeforeSwitch<'a> = &'a dyn Fn(&VersionVector) -> Result<(), SnapshotError>;
 
 /// The outcome of a restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,14 +66,23 @@ impl Snapshot {
         options: &RestoreOptions,
         progress: Progress<'_>,
     ) -> Result<Restored, SnapshotError> {
+        self.restore_with(datastore, options, &|_| Ok(()), progress)
+    }
+
+    /// Like [`restore`](Self::restore), with a step that restores what a datastore keeps beside its rows.
+    ///
+    /// # Errors
+    /// As there, and those of `before_switch`.
+    pub fn restore_with(
+        &self,
+        datastore: &Path,
+        options: &RestoreOptions,
+        before_switch: BeforeSwitch<'_>,
+        progress: Progress<'_>,
+    ) -> Result<Restored, SnapshotError> {
         let manifest = &self.manifest;
         manifest.check_schema()?;
-        if let (Some(found), Some(want)) = (&manifest.cluster, &options.cluster)
-            && found != want
-            && !options.other_cluster
-        {
-            return Err(SnapshotError::OtherCluster { found: found.clone(), want: want.clone() });
-        }
+        options.check_cluster(manifest.cluster.as_deref())?;
         let engine = match options.engine {
             Some(engine) => engine,
             None => engine_of(datastore)?.map_or_else(|| manifest.engine(), Ok)?,
@@ -72,7 +100,9 @@ impl Snapshot {
                 *scratch.borrow_mut() = to.join("source");
                 return Ok(());
             }
-            files::copy(manifest, &*self.source, to, progress)
+            let mut of_engine = manifest.clone();
+            of_engine.files.retain(|file| file.name != facts::FILE);
+            files::copy(&of_engine, &*self.source, to, progress)
         };
         let replaced = put::<SnapshotError>(datastore, options.node, engine, copy, |to| {
             if converts {
@@ -85,7 +115,7 @@ impl Snapshot {
             if other_node {
                 remove_local(to)?;
             }
-            Ok(())
+            before_switch(StateView::new(to.view()?)?.vector())
         })?;
         let (id, engine) = (&manifest.id, engine.name());
         tracing::info!(id, datastore = %datastore.display(), engine, "a snapshot was restored");

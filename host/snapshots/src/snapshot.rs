@@ -52,6 +52,19 @@ impl Snapshot {
         &self.manifest
     }
 
+    /// Whether it was found under its own id, and is neither a renamed copy nor a link.
+    pub(crate) fn is_original(&self, found_as: &str) -> bool {
+        self.manifest.id == found_as && !self.path().is_some_and(Path::is_symlink)
+    }
+
+    /// Checks that every file exists and has its length. It reads none of them. Blocks.
+    ///
+    /// # Errors
+    /// [`SnapshotError::Damaged`] names the first file that differs.
+    pub fn check_present(&self) -> Result<(), SnapshotError> {
+        files::check_lengths(&self.manifest, &*self.source)
+    }
+
     /// Reads every file and compares it with the manifest. Blocks.
     ///
     /// # Errors

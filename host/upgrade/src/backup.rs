@@ -37,7 +37,8 @@ pub fn migrate_backup(
     (options.progress)(Progress::Phase("writing the snapshot"));
     let generations = FsGenerations::open(&new.path().join(ROWS), migrated.engine, None)?;
     let rows = StateView::new(generations.current().view()?)?;
-    let create = CreateOptions { engine: Some(migrated.engine), cluster: manifest.cluster_id()? };
+    let create =
+        CreateOptions { engine: Some(migrated.engine), cluster: manifest.cluster_id()?, facts: None };
     let snapshot =
         Repository::folder(snapshots).create_from(&rows, source.node, manifest.created_ms, &create)?;
     Ok(Some((migrated, Some(snapshot))))

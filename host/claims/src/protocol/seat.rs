@@ -34,6 +34,8 @@ pub(super) struct Seating {
     pub(super) datastore_error: Option<String>,
     /// Why the binding or the seat could not be written.
     pub(super) write_error: Option<String>,
+    /// See [`Claims::delay_joining`].
+    pub(super) delay: Option<String>,
 }
 
 #[derive(Debug)]
@@ -64,6 +66,7 @@ impl Seating {
             bindings,
             datastore_error: None,
             write_error: None,
+            delay: None,
         }
     }
 
@@ -87,6 +90,11 @@ fn phase_of(config: &Config) -> Phase {
 }
 
 impl Claims {
+    /// Keeps a voter without a seat from joining, until this is called with none. The status reports the reason.
+    pub fn delay_joining(&mut self, reason: Option<String>) {
+        self.seat.delay = reason;
+    }
+
     pub(super) fn profile(&self) -> Profile {
         let is_failing = self.seat.phase == Phase::Voting && self.seat.datastore_error.is_some();
         Profile {
@@ -190,7 +198,8 @@ impl Claims {
             return self.ask_for_heads();
         }
         let profiles = self.routes.reachable(self.now).map(|(_, profile)| profile);
-        if self.has_namesake() || self.hears_other_list() || !self.are_enough(profiles, |_, _| true) {
+        let must_wait = self.seat.delay.is_some() || self.has_namesake() || self.hears_other_list();
+        if must_wait || !self.are_enough(profiles, |_, _| true) {
             return Stage::Listening(None);
         }
         let since = since.unwrap_or(self.now);

@@ -145,6 +145,7 @@ impl Claims {
                 "the voter list has changed, and this node waits until a majority of the previous voters ({}) runs with the new list",
                 seat.voters
             )),
+            (Phase::Joining, _) if self.seat.delay.is_some() => problems.extend(self.seat.delay.clone()),
             (Phase::Joining, _) if !self.has_namesake() && !self.hears_other_list() => problems.push(
                 "this node is a new voter, or its datastore was restored or repaired; it votes once it has caught up with all other \
                  voters, or with a majority that already votes"

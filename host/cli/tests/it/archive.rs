@@ -122,6 +122,7 @@ fn an_outage_is_reported_and_a_state_transfer_starts_a_new_snapshot() {
 
     // The second node needs the segment with this write.
     ok(at, "set k missed --data a");
+    let missed = moment();
     let newest = fs::read_dir(at.join("a/log")).unwrap().map(|entry| entry.unwrap().path()).max().unwrap();
     let deadline = Instant::now() + Duration::from_secs(120);
     while newest.exists() {
@@ -129,7 +130,11 @@ fn an_outage_is_reported_and_a_state_transfer_starts_a_new_snapshot() {
         ok(at, &format!("set filler {} --data a", "x".repeat(60_000)));
     }
     let second = start(at, "b", &run);
+    status_when(at, "b", |_| command(at, "get k --data b").out.contains("missed"));
+    let read_missed = || command(at, &format!("get k --at {missed} --data b")).expect(1, &["in a gap"]);
+    read_missed();
     status_when(at, "b", |status| status["history"]["gaps"][0]["to_ms"].is_u64());
+    read_missed();
     stop(second);
     ok(at, "snapshot restore --at latest --snapshots backups --data new");
     assert_eq!(ok(at, "get k --data new").trim(), "registers k = missed");

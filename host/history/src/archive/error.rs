@@ -10,7 +10,7 @@ pub enum ArchiveError {
     /// A file is missing, truncated or altered.
     #[error(
         "the archive file {file} is damaged: {detail}; nothing was changed. Put a good copy of the file back, or \
-         use the archive of another node"
+         use the archives of other nodes (for a restore, name them with --from)"
     )]
     Damaged {
         /// Its path or URL.

@@ -3,10 +3,9 @@
 //! A file counts only once the index names it, and the index is replaced atomically. Readers therefore never list the
 //! location, never see half of a copy, and notice every missing file.
 
-use numax_crdt::{Dot, NodeId, VersionVector};
-use numax_snapshots::{ARCHIVES, Repository};
-use numax_store_tools::names;
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
+use numax_crdt::{NodeId, VersionVector};
+use numax_snapshots::{ARCHIVES, Repository, Snapshot, SnapshotError, facts::dots};
+use serde::{Deserialize, Serialize};
 
 use super::{ArchiveError, VERSION, log_file::LogFile};
 
@@ -70,8 +69,9 @@ pub(super) struct Span {
     pub bytes: u64,
     /// The earliest time of a batch. A batch that arrives late is older than the snapshot.
     pub earliest_ms: Option<u64>,
-    /// The latest time of a batch, but not later than its copy.
-    pub latest_ms: u64,
+    /// The latest time of another node's batch, but not later than its copy. A state transfer can bring batches of any later time.
+    #[serde(rename = "latest_ms")]
+    pub heard_ms: u64,
 }
 
 /// The folder of a node's archive.
@@ -83,6 +83,11 @@ impl Span {
     /// The span's folder inside its archive's.
     pub(super) fn folder(&self, archive: &Repository) -> Repository {
         archive.below(&format!("{:06}", self.number))
+    }
+
+    /// The span's snapshot, if it has one.
+    pub(super) fn load_snapshot(&self, archive: &Repository) -> Option<Result<Snapshot, SnapshotError>> {
+        Some(self.folder(archive).load(self.snapshot.as_deref()?))
     }
 
     pub(super) fn file(&self, archive: Token, number: u64) -> LogFile {
@@ -164,17 +169,12 @@ impl Index {
     }
 }
 
-/// A version vector as the list of its last batches.
-mod dots {
-    use super::{Deserialize, Deserializer, Dot, Error, Serializer, VersionVector, names};
-
-    pub(super) fn serialize<S: Serializer>(vector: &VersionVector, to: S) -> Result<S::Ok, S::Error> {
-        to.collect_seq(vector.iter().map(|(origin, seq)| names::dot(&Dot { origin: *origin, seq })))
+/// The batches that a run of spans has.
+pub(super) fn writes(run: &[Span]) -> VersionVector {
+    let mut writes = run.last().map(|last| last.end.clone()).unwrap_or_default();
+    // The copies of the log can lag behind a snapshot.
+    if let Some(span) = run.iter().rfind(|span| span.snapshot.is_some()) {
+        writes.merge(&span.start);
     }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<VersionVector, D::Error> {
-        let parse = |text: &String| names::parse_dot(text).map(|dot| (dot.origin, dot.seq));
-        let vector: Option<VersionVector> = Vec::<String>::deserialize(from)?.iter().map(parse).collect();
-        vector.ok_or_else(|| D::Error::custom("a batch name is invalid"))
-    }
+    writes
 }

@@ -3,13 +3,13 @@
 use std::{path::Path, sync::Arc, thread};
 
 use bytes::Bytes;
-use numax_crdt::{BatchHeader, NodeId};
+use numax_crdt::{BatchHeader, NodeId, VersionVector};
 use numax_snapshots::{ARCHIVES, Progress, Repository, Snapshot};
 use numax_store::KvRead;
 
 use super::{
     ArchiveError,
-    index::{Index, Span, Token, folder_of},
+    index::{Index, Span, Token, folder_of, writes},
     log_file::{self, LogFile},
 };
 use crate::{Archived, Base, HistoryError, Source, open_snapshot};
@@ -27,7 +27,7 @@ pub struct Period {
 }
 
 impl Period {
-    fn of(run: &[Span]) -> Option<Self> {
+    pub(super) fn of(run: &[Span]) -> Option<Self> {
         // The minimum, because a wrong clock may have dated the first snapshot in the future.
         let from_ms = run.iter().filter(|span| span.snapshot.is_some()).map(|span| span.from_ms).min()?;
         Some(Self { from_ms, to_ms: run.last()?.to_ms.max(from_ms) })
@@ -41,9 +41,9 @@ pub(super) fn periods(index: &Index) -> Vec<Period> {
 /// A node's archive, as it was when it was opened. All calls block.
 #[derive(Debug, Clone)]
 pub struct Archive {
-    folder: Repository,
+    pub(super) folder: Repository,
     node: NodeId,
-    index: Index,
+    pub(super) index: Index,
 }
 
 impl Archive {
@@ -85,20 +85,19 @@ impl Archive {
         periods(&self.index)
     }
 
-    /// Whether both hold the same cluster's data. Nodes without an authority of their own have no cluster id, so for them it
-    /// takes a common writer.
-    pub(super) fn is_related_to(&self, other: &Self) -> bool {
-        let (Some(ours), Some(theirs)) = (self.index.spans.last(), other.index.spans.last()) else {
-            return self.cluster() == other.cluster();
-        };
-        self.cluster() == other.cluster()
-            && (self.cluster().is_some() || ours.end.iter().any(|(origin, _)| theirs.end.get(origin) > 0))
+    /// The batches of its newest period.
+    #[must_use]
+    pub fn writes(&self) -> VersionVector {
+        self.index.runs().last().map(writes).unwrap_or_default()
     }
 
-    /// The snapshot from which a read at `at_ms` would start.
-    pub(super) fn snapshot_at(&self, at_ms: u64) -> Option<Result<Snapshot, ArchiveError>> {
-        let mut usable = self.index.spans.iter().rev().filter(|span| span.from_ms <= at_ms);
-        usable.find_map(|span| Some(load_snapshot(&span.folder(&self.folder), span.snapshot.as_deref()?)))
+    /// A view with only one run of spans, which counts as complete up to `to_ms`.
+    pub(super) fn only(&self, run: &[Span], to_ms: u64) -> Self {
+        let mut spans = run.to_vec();
+        if let Some(last) = spans.last_mut() {
+            last.to_ms = last.to_ms.max(to_ms);
+        }
+        Self { folder: self.folder.clone(), node: self.node, index: Index { spans, ..self.index.clone() } }
     }
 }
 
@@ -199,7 +198,12 @@ impl Base for ArchivedBase {
         let last = self.spans.last()?;
         let mut vector = last.end.clone();
         vector.merge(&self.span().start);
-        Some(Archived { to_ms: last.to_ms.max(self.time_ms()), vector, is_current: !last.is_cut })
+        Some(Archived {
+            to_ms: last.to_ms.max(self.time_ms()),
+            heard_ms: last.heard_ms,
+            vector,
+            is_current: !last.is_cut,
+        })
     }
 
     fn read_archived(

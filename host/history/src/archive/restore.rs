@@ -1,142 +1,72 @@
-//! Builds a datastore for a past moment from an archive.
+//! Builds a datastore for a past moment from the archives of a [`Plan`].
 
-use std::{fs, path::Path};
+use std::{cmp::Reverse, fs, path::Path, sync::Arc};
 
 use numax_crdt::NodeId;
-use numax_replica::{Engine, at_rest::now_ms, engine_of, lock};
-use numax_snapshots::{Progress, Repository, RestoreOptions, Restored, SnapshotError};
-use numax_store::{Filler, Table};
-use numax_store_tools::{names::time, put::put};
+use numax_replica::{
+    Engine,
+    at_rest::{Rebuilder, StateView, now_ms},
+    engine_of, lock,
+};
+use numax_snapshots::{BeforeSwitch, Progress, RestoreOptions, Restored, SnapshotError};
+use numax_store::{Filler, Table, for_each_row, mem::MemBackend};
+use numax_store_tools::put::put;
 
-use super::{Archive, ArchiveError};
-use crate::{Scope, Timeline};
+use super::{
+    ArchiveError, Plan,
+    part::{Line, Part, Verdict},
+};
+use crate::{HistoryError, Past, Scope, Timeline, layered::Layered};
 
-/// Which archive of a location to restore from.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Choice<'a> {
-    /// The time to restore. None means the end of the archive.
-    pub at_ms: Option<u64>,
-    /// The beginning of a node's id, if only that node's archive will do.
-    pub from: Option<&'a str>,
-    /// The node that is restored, if it has an identity already.
-    pub node: Option<NodeId>,
-    /// Its cluster, if that is known.
-    pub cluster: Option<&'a str>,
-}
-
-/// The outcome of [`Archive::restore`].
+/// The outcome of [`Plan::restore`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RestoredAt {
-    /// The id of the snapshot that the state was built from.
+    /// The node whose archive was read first.
+    pub node: NodeId,
+    /// The id of the snapshot that its state was built from.
     pub snapshot: String,
     /// What happened to the datastore.
     pub restored: Restored,
+    /// What was done with each period of each archive.
+    pub archives: Vec<Line>,
     /// Warnings for the operator.
     pub notes: Vec<String>,
 }
 
-impl Archive {
-    /// Chooses an archive: the node's own if it covers the time, or else the covering one that reaches furthest.
+/// The merged states of some periods.
+struct Merged {
+    rows: StateView,
+    /// The position of the first period.
+    first: usize,
+    /// The state of the restored node's own archive, which has its node-local rows.
+    own: Option<Past>,
+}
+
+impl Plan {
+    /// Replaces the data of a stopped or new datastore with the merged state. `scratch` needs room for three copies of the data.
     ///
     /// # Errors
-    /// No archive covers the time, the choice is ambiguous, or the index of a candidate cannot be read.
-    pub fn choose(location: &Repository, choice: &Choice<'_>) -> Result<Self, ArchiveError> {
-        let mut nodes = Self::nodes(location)?;
-        if let Some(from) = choice.from {
-            let all = nodes.iter().map(NodeId::short).collect::<Vec<_>>().join(", ");
-            nodes.retain(|node| node.to_string().starts_with(from));
-            if nodes.len() != 1 && !all.is_empty() {
-                return Err(ArchiveError::NoArchive(format!(
-                    "--from must match exactly one of the nodes that have an archive in {location}: {all}"
-                )));
-            }
-        }
-        let covers = |archive: &Self| {
-            let mut periods = archive.periods().into_iter();
-            periods.any(|period| choice.at_ms.is_none_or(|at| (period.from_ms..=period.to_ms).contains(&at)))
-        };
-        if let Some(node) = choice.node.filter(|node| nodes.contains(node))
-            && let Some(own) = Self::open(location, node)?.filter(covers)
-        {
-            return Ok(own);
-        }
-        let opened = nodes.iter().filter_map(|node| Self::open(location, *node).transpose());
-        let mut archives = opened.collect::<Result<Vec<_>, _>>()?;
-        if choice.cluster.is_some() && archives.iter().any(|archive| archive.cluster() == choice.cluster) {
-            archives.retain(|archive| archive.cluster() == choice.cluster);
-        }
-        let listing: String = archives.iter().map(Self::describe).collect();
-        let refuse = |why: String| Err(ArchiveError::NoArchive(why + &listing));
-        let Some(first) = archives.first() else {
-            return refuse(format!(
-                "there is no log archive in {location}; pass the --snapshots of a node that ran with `[storage] history`"
-            ));
-        };
-        if !archives.iter().skip(1).all(|archive| archive.is_related_to(first)) {
-            return refuse(format!(
-                "{location} has archives of unrelated nodes; choose one with --from NODE:"
-            ));
-        }
-        match archives.iter().filter(|archive| covers(archive)).max_by_key(|archive| archive.end_ms()) {
-            Some(archive) => Ok(archive.clone()),
-            None => refuse(format!(
-                "no archive in {location} covers {}; nothing was changed. Choose a time that is covered, or `--at latest`:",
-                choice.at_ms.map_or_else(|| "any time yet".to_owned(), time)
-            )),
-        }
-    }
-
-    /// The last moment that the archive covers.
-    #[must_use]
-    pub fn end_ms(&self) -> Option<u64> {
-        self.periods().last().map(|period| period.to_ms)
-    }
-
-    /// A line for each period.
-    fn describe(&self) -> String {
-        let (node, periods) = (self.node().short(), self.periods());
-        if periods.is_empty() {
-            return format!("\n  node {node}: no complete snapshot");
-        }
-        periods
-            .iter()
-            .map(|it| format!("\n  node {node}: {} to {}", time(it.from_ms), time(it.to_ms)))
-            .collect()
-    }
-
-    /// Replaces the data of a stopped or new datastore with the state at `at_ms`. `scratch` needs room for a snapshot.
-    ///
-    /// # Errors
-    /// The archive does not cover the time or is damaged, or the datastore is in use or belongs to another cluster. The
-    /// datastore is then unchanged.
+    /// An archive with writes that no other has is damaged, or the datastore is in use or belongs to another cluster. The datastore
+    /// is then unchanged.
     pub fn restore(
-        &self,
-        at_ms: u64,
+        mut self,
         datastore: &Path,
         scratch: &Path,
         options: &RestoreOptions,
+        before_switch: BeforeSwitch<'_>,
         progress: Progress<'_>,
     ) -> Result<RestoredAt, ArchiveError> {
-        if let (Some(found), Some(want)) = (self.cluster(), &options.cluster)
-            && found != want
-            && !options.other_cluster
-        {
-            return Err(SnapshotError::OtherCluster { found: found.to_owned(), want: want.clone() }.into());
-        }
+        self.candidates().try_for_each(|part| options.check_cluster(part.archive.cluster()))?;
         // A running node is reported before the long work.
         drop(lock(datastore).map_err(SnapshotError::from)?);
         fs::create_dir_all(scratch).map_err(|error| SnapshotError::Io {
             what: format!("creating {}", scratch.display()),
             detail: error.to_string(),
         })?;
-        // This machine's clock may be behind the clocks that wrote the archive.
-        let now_ms = now_ms().max(self.end_ms().unwrap_or(0));
-        let timeline = Timeline::detached(now_ms, scratch).with(Box::new(self.clone()));
-        let past = timeline.state_at(at_ms, &Scope::all(), progress)?;
-        let base = self.snapshot_at(at_ms).transpose()?.map(|snapshot| snapshot.manifest().clone());
+        let Merged { rows: state, first, own } = self.merge(options.node, scratch, progress)?;
+        let (node, base) = (self.parts[first].node(), self.parts[first].base.as_ref());
         let engine = options.engine.or(engine_of(datastore).map_err(SnapshotError::from)?);
-        let engine = engine.or_else(|| Engine::from_name(&base.as_ref()?.engine)).unwrap_or_default();
-        let other_node = self.node() != options.node;
+        let engine = engine.or_else(|| Engine::from_name(&base?.engine)).unwrap_or_default();
         let replaced = put::<SnapshotError>(
             datastore,
             options.node,
@@ -144,18 +74,120 @@ impl Archive {
             |_| Ok(()),
             |rows| {
                 let (mut filler, mut written) = (Filler::new(rows), 0);
-                past.rows().verify::<SnapshotError>(&Table::ALL, |(table, key, value)| {
-                    if other_node && table == Table::Local {
-                        return Ok(());
-                    }
+                let shared = Vec::from_iter(Table::ALL.into_iter().filter(|table| *table != Table::Local));
+                state.verify::<SnapshotError>(&shared, |(table, key, value)| {
                     written += (key.len() + value.len()) as u64;
                     progress(written, 0);
                     Ok(filler.put(table, key, value)?)
                 })?;
-                Ok(filler.finish()?)
+                if let Some(own) = &own {
+                    for_each_row(own.rows().rows(), Table::Local, |key, value| {
+                        filler.put(Table::Local, key, value)
+                    })?;
+                }
+                filler.finish()?;
+                before_switch(state.vector())
             },
         )?;
-        let snapshot = base.map(|manifest| manifest.id).unwrap_or_default();
-        Ok(RestoredAt { snapshot, restored: Restored { replaced, other_node }, notes: past.notes().to_vec() })
+        Ok(RestoredAt {
+            node,
+            snapshot: base.map(|manifest| manifest.id.clone()).unwrap_or_default(),
+            restored: Restored { replaced, other_node: own.is_none() },
+            archives: self.lines(),
+            notes: self.notes,
+        })
     }
+
+    /// Merges the states of the periods, and gives each its verdict. A period that can add nothing is not read.
+    fn merge(
+        &mut self,
+        node: NodeId,
+        scratch: &Path,
+        progress: Progress<'_>,
+    ) -> Result<Merged, ArchiveError> {
+        let mut order = Vec::from_iter((0..self.parts.len()).filter(|at| self.parts[*at].is_candidate()));
+        let own = order.iter().copied().rfind(|at| self.parts[*at].node() == node);
+        order.sort_by_key(|at| {
+            Reverse((Some(*at) == own, self.parts[*at].line().batches, self.parts[*at].period.to_ms))
+        });
+        let (mut merged, mut failures) = (None::<Merged>, Vec::new());
+        for at in order {
+            let has_all = |writes| merged.as_ref().is_some_and(|it| it.rows.vector().covers_vector(writes));
+            if has_all(&self.parts[at].writes) {
+                self.parts[at].verdict = Some(Verdict::Covered);
+                continue;
+            }
+            let past = match self.state_of(&self.parts[at], scratch, progress) {
+                Ok(past) => past,
+                Err(error) => {
+                    failures.push((at, error));
+                    continue;
+                }
+            };
+            let is_admitted = self.admitted.as_ref().is_none_or(|all| all.covers_vector(past.vector()));
+            let verdict = match has_all(past.vector()) {
+                true => Verdict::Covered,
+                false if self.is_revoked(&self.parts[at]) && !is_admitted => Verdict::Revoked,
+                false => Verdict::Used,
+            };
+            self.parts[at].verdict = Some(verdict);
+            if verdict != Verdict::Used {
+                continue;
+            }
+            self.notes.extend(
+                past.notes().iter().filter(|it| !self.notes.contains(it)).cloned().collect::<Vec<_>>(),
+            );
+            let rows = StateView::new(past.rows().shared_rows()).map_err(HistoryError::from)?;
+            merged = Some(match merged {
+                Some(ours) => Merged { rows: merge_rows(&ours.rows, rows, scratch)?, ..ours },
+                None => Merged { rows, first: at, own: (Some(at) == own).then_some(past) },
+            });
+        }
+        for (at, error) in failures {
+            if !self.has_intact_copy(at) {
+                return Err(error.into());
+            }
+            self.notes.push(format!(
+                "the archive of node {} is not needed, and cannot be read: {error}",
+                self.parts[at].node().short()
+            ));
+            self.parts[at].verdict = Some(Verdict::Covered);
+        }
+        let is_in =
+            |part: &&Part| matches!(part.verdict, Some(Verdict::Used | Verdict::Covered | Verdict::Empty));
+        let is_covered = self.parts.iter().filter(is_in).any(|part| part.covers(self.at_ms));
+        merged.filter(|_| is_covered).ok_or_else(|| {
+            let advice = "To restore them all the same, name the node with --from NODE";
+            self.refusal("the state at that time has writes that only revoked or retired nodes had", advice)
+        })
+    }
+
+    /// Whether a period that was read has every write of this one, and covers the time if this one does.
+    fn has_intact_copy(&self, at: usize) -> bool {
+        let damaged = &self.parts[at];
+        self.parts.iter().any(|part| {
+            part.verdict == Some(Verdict::Used)
+                && part.writes.covers_vector(&damaged.writes)
+                && part.covers(self.at_ms)
+        })
+    }
+
+    /// The state of one period at the restored time, or at its end if that is earlier.
+    fn state_of(&self, part: &Part, scratch: &Path, progress: Progress<'_>) -> Result<Past, HistoryError> {
+        // The latest state includes the writes of a clock that was ahead.
+        let at_ms = self.at_ms.unwrap_or(u64::MAX);
+        // This machine's clock may be behind the clocks that wrote the archive.
+        let timeline = Timeline::detached(now_ms().max(at_ms), scratch);
+        timeline.with(Box::new(part.archive.only(&part.spans, at_ms))).state_at(
+            at_ms,
+            &Scope::all(),
+            progress,
+        )
+    }
+}
+
+fn merge_rows(ours: &StateView, theirs: StateView, scratch: &Path) -> Result<StateView, HistoryError> {
+    let into = Arc::new(Layered::new(Arc::new(MemBackend::new()), scratch));
+    let ours = Rebuilder::new(Arc::new(Layered::new(ours.shared_rows(), scratch)))?;
+    Ok(ours.merge(theirs, into)?.view()?)
 }

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use super::index::{Index, Span};
+use numax_crdt::VersionVector;
+use numax_snapshots::LastCopies;
+
+use super::index::{Index, Span, writes};
 
 /// The most log files after one snapshot: those of a day, at one copy every 30 s. Each costs a reader a request.
 const MAX_FILES: u64 = 2880;
@@ -35,11 +38,12 @@ impl Schedule {
             return true;
         };
         // Pruning removes whole spans, so their length is how long data can outlive the period.
-        let is_old = index.uptime_ms.saturating_sub(span.uptime_ms) >= millis(self.period) / 4;
+        // An idle node renews its snapshot too, so that no file is needed for longer than one and a half periods.
+        let max_age_ms = millis(self.period) / if span.files > 0 { 4 } else { 2 };
         span.generation != index.generation
             || span.bytes >= self.snapshot_bytes.max(span.row_bytes.saturating_mul(2))
             || span.files >= MAX_FILES
-            || span.files > 0 && is_old
+            || index.uptime_ms.saturating_sub(span.uptime_ms) >= max_age_ms
             || span.from_ms > now_ms.saturating_add(MAX_AHEAD_MS)
     }
 
@@ -54,4 +58,12 @@ impl Schedule {
         let is_old_enough = |span: &Span| span.snapshot.is_some() && age_ms(span) >= millis(self.period);
         index.spans.iter().rposition(is_old_enough).unwrap_or(0)
     }
+}
+
+/// The spans that have the last copy of some writes, if `safe` are the batches that exist elsewhere. Each item is a run from its
+/// newest snapshot on. The newest run comes first.
+pub(super) fn last_copies(index: &Index, safe: VersionVector) -> Vec<&[Span]> {
+    let (mut last_copies, runs) = (LastCopies::beyond(safe), Vec::from_iter(index.runs()));
+    let needed = runs.into_iter().rev().filter(|run| last_copies.includes(&writes(run)));
+    needed.filter_map(|run| run.get(run.iter().rposition(|span| span.snapshot.is_some())?..)).collect()
 }

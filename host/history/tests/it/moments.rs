@@ -45,7 +45,13 @@ impl Cluster {
         let nodes = [Node::new(1), Node::new(2)];
         let location = Repository::folder(nodes[0].dir.path().join("snapshots"));
         let schedule = Schedule { period: Duration::from_secs(3600), snapshot_bytes: 15_000 };
-        let options = WriterOptions { schedule, cluster: None, uptime: Arc::new(|| Duration::ZERO) };
+        let options = WriterOptions {
+            schedule,
+            cluster: None,
+            facts: Arc::new(|| Ok(Default::default())),
+            is_retired: Arc::new(|_| false),
+            uptime: Arc::new(|| Duration::ZERO),
+        };
         let writer = Writer::new(nodes[0].replica.clone(), &location, options);
         writer.hold_log();
         writer.catch_up().unwrap();

@@ -6,14 +6,18 @@ mod worker;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use numax_history::archive::{Archive, ArchiveError, Schedule, Writer, WriterOptions};
+use numax_crdt::NodeId;
+use numax_history::archive::{Archive, ArchiveError, LastCopy, Schedule, Writer, WriterOptions};
 use numax_introspect::{HistoryFacts, HistoryGap, Trouble};
+use numax_net::NetHandle;
 use numax_snapshots::{Repository, SnapshotError};
+use numax_store_tools::names::time;
 use tokio::sync::watch;
 
 use crate::config::NodeConfig;
 use crate::datastore::Datastore;
-use crate::snapshots::cluster_of;
+use crate::facts::{cluster_of, gather};
+use crate::known_nodes::KnownNodes;
 use local_start::LocalStart;
 use worker::Worker;
 
@@ -25,6 +29,8 @@ pub struct Archiver {
     /// Present once the datastore is open.
     running: OnceLock<Running>,
     local_start: Arc<LocalStart>,
+    /// Knows who is retired. Present once the node's cluster has started.
+    cluster: Arc<OnceLock<(NetHandle, Arc<KnownNodes>)>>,
     /// The task that waits for the datastore.
     waiting: OnceLock<tokio::task::AbortHandle>,
 }
@@ -32,7 +38,7 @@ pub struct Archiver {
 struct Settings {
     location: Repository,
     period: Duration,
-    cluster: Option<String>,
+    config: NodeConfig,
 }
 
 struct Running {
@@ -48,9 +54,7 @@ impl Archiver {
     /// The snapshot location is invalid. An unreachable one is reported by `status`.
     pub(crate) fn start(config: &NodeConfig, datastore: Arc<Datastore>) -> Result<Arc<Self>, SnapshotError> {
         let settings = match config.history.value.filter(|period| !period.is_zero()) {
-            Some(period) => {
-                Some(Settings { location: config.snapshots()?, period, cluster: cluster_of(config) })
-            }
+            Some(period) => Some(Settings { location: config.snapshots()?, period, config: config.clone() }),
             None => None,
         };
         let this = Self::new(datastore.clone(), settings);
@@ -72,8 +76,13 @@ impl Archiver {
     }
 
     fn new(datastore: Arc<Datastore>, settings: Option<Settings>) -> Arc<Self> {
-        let (running, local_start, waiting) = Default::default();
-        Arc::new(Self { datastore, settings, running, local_start, waiting })
+        let (running, local_start, cluster, waiting) = Default::default();
+        Arc::new(Self { datastore, settings, running, local_start, cluster, waiting })
+    }
+
+    /// Makes the archiver prune the archives of the nodes that this network knows as retired.
+    pub(crate) fn follow_retirements(&self, net: NetHandle, known: Arc<KnownNodes>) {
+        let _ = self.cluster.set((net, known));
     }
 
     /// Opens this node's archive. Returns none if `history` is not set, or nothing is archived yet. Blocks.
@@ -91,10 +100,15 @@ impl Archiver {
     fn running(&self) -> Option<&Running> {
         let (settings, replica) = (self.settings.as_ref()?, &self.datastore.opened()?.replica);
         Some(self.running.get_or_init(|| {
-            let began = Instant::now();
+            let (began, config, node, cluster) =
+                (Instant::now(), settings.config.clone(), replica.node(), self.cluster.clone());
             let options = WriterOptions {
                 schedule: Schedule::new(settings.period),
-                cluster: settings.cluster.clone(),
+                cluster: cluster_of(&config),
+                facts: Arc::new(move || gather(&config, node)),
+                is_retired: Arc::new(move |node: NodeId| {
+                    cluster.get().is_some_and(|(net, known)| known.is_gone(node, net))
+                }),
                 uptime: Arc::new(move || began.elapsed()),
             };
             let writer = Writer::new(replica.clone(), &settings.location, options);
@@ -147,7 +161,7 @@ impl Archiver {
         }
     }
 
-    /// The steps of the archive that fail now.
+    /// The steps of the archive that fail now, its missing files, and what it keeps as a last copy.
     pub(crate) fn troubles(&self) -> Vec<Trouble> {
         let Some(running) = self.running.get() else { return Vec::new() };
         let failures = running.worker.failures();
@@ -159,6 +173,7 @@ impl Archiver {
             ),
             (failures.snapshot, "take a snapshot", "until then, the log after a gap cannot be read"),
             (failures.prune, "prune", "until then, the archive keeps old data"),
+            (failures.retired, "prune for retired nodes", "until then, their archives keep old data"),
         ];
         let trouble = |(error, step, risk): (Option<String>, &str, &str)| {
             Some(Trouble {
@@ -166,7 +181,21 @@ impl Archiver {
                 next: format!("fix the cause; the node keeps retrying; {risk}"),
             })
         };
-        steps.into_iter().filter_map(trouble).collect()
+        let missing = running.worker.writer.missing().map(|place| Trouble {
+            what: format!("{place} is missing from its log archive, so some past times cannot be restored"),
+            next: "put it back, and stop what deletes it; the node takes a new snapshot if the latest state needs one".to_owned(),
+        });
+        let kept = running.worker.writer.last_copies().into_iter().map(|LastCopy { node, place, to_ms }| Trouble {
+            what: format!(
+                "the archive of node {} has writes up to {} that this node lacks, so {place} is not pruned",
+                node.short(),
+                time(to_ms)
+            ),
+            next: "let the node catch up, or restore them with `numax snapshot restore --at`; delete that folder if they are \
+                   not wanted"
+                .to_owned(),
+        });
+        steps.into_iter().filter_map(trouble).chain(missing).chain(kept).collect()
     }
 
     /// Copies the rest of the log, and waits for that for at most `limit`. Call it after the last write.

@@ -19,6 +19,8 @@ const COPY_BYTES: u64 = 8 << 20;
 const TICK: Duration = Duration::from_secs(1);
 /// The pause after a copy that failed or had to wait, and between two snapshots.
 const PAUSE: Duration = Duration::from_secs(5);
+/// The longest time between two checks of all files, which also prune the archives of retired nodes. Each span costs a few requests.
+const SURVEY_INTERVAL: Duration = Duration::from_secs(3600);
 /// The longest pause after failed snapshots or prunings. Each attempt at a snapshot may read all rows.
 const MAX_BACKOFF: Duration = Duration::from_secs(15 * 60);
 
@@ -31,6 +33,8 @@ pub(super) struct Failures {
     pub snapshot: Option<String>,
     /// Why the last pruning failed.
     pub prune: Option<String>,
+    /// Why the last pruning of retired nodes' archives failed.
+    pub retired: Option<String>,
     /// How many steps have failed in this process.
     pub count: u64,
 }
@@ -62,6 +66,7 @@ pub(super) struct Worker {
     pub writer: Writer,
     replica: Replica,
     interval: Duration,
+    survey_interval: Duration,
     failures: Mutex<Failures>,
     is_stopping: Mutex<bool>,
     wake: Condvar,
@@ -71,8 +76,18 @@ pub(super) struct Worker {
 impl Worker {
     pub(super) fn new(writer: Writer, replica: Replica, period: Duration) -> Arc<Self> {
         let interval = (period / 20).clamp(Duration::from_millis(100), COPY_INTERVAL);
+        let survey_interval = (period / 20).clamp(interval, SURVEY_INTERVAL);
         let (failures, is_stopping, wake, has_copied_all) = Default::default();
-        Arc::new(Self { writer, replica, interval, failures, is_stopping, wake, has_copied_all })
+        Arc::new(Self {
+            writer,
+            replica,
+            interval,
+            survey_interval,
+            failures,
+            is_stopping,
+            wake,
+            has_copied_all,
+        })
     }
 
     pub(super) fn failures(&self) -> Failures {
@@ -140,7 +155,18 @@ impl Worker {
 
     fn maintain(&self) {
         let [mut pruning, mut snapshots] = [Backoff::new(PAUSE.min(self.interval)); 2];
+        let [mut checks, mut surveys] = [self.interval, self.survey_interval].map(Backoff::new);
         loop {
+            if checks.is_over() && self.failures().copy.is_none() {
+                // A location that cannot be read is reported by the next copy.
+                let is_checked = self.writer.verify(surveys.is_over()).is_ok();
+                checks.after(true);
+                if is_checked && surveys.is_over() {
+                    let pruned = self.writer.prune_retired().map_err(|error| error.to_string());
+                    self.record("prune for retired nodes", |failures| &mut failures.retired, pruned);
+                    surveys.after(true);
+                }
+            }
             // Pruning comes first, because it may free the space for the snapshot.
             if pruning.is_over() && self.writer.is_pruning_due() {
                 let pruned = self.writer.prune().map_err(|error| error.to_string());

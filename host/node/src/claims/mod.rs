@@ -2,6 +2,7 @@
 
 mod clock;
 mod seat_file;
+mod sole_voter;
 mod task;
 
 use std::collections::BTreeSet;
@@ -15,11 +16,13 @@ use numax_replica::Draft;
 use numax_swim::MAX_NAME;
 use tokio::sync::{OnceCell, mpsc, oneshot};
 
+pub(crate) use self::seat_file::seated_voters;
 pub(crate) use self::task::Network;
 use self::task::{Call, Task};
 use crate::NodeError;
 use crate::config::NodeConfig;
 use crate::datastore::Datastore;
+use crate::facts::Restored;
 use crate::inspector::Inspector;
 use crate::known_nodes::KnownNodes;
 use crate::lock::lock;
@@ -49,6 +52,8 @@ pub(crate) struct ClaimService {
     name: String,
     voters: VoterList,
     role: Role,
+    /// Whether it is the only voter, and its restored data may lack claims that other members hold.
+    is_restored_sole_voter: bool,
     /// Started by the cluster, by a voter list, or else by the first call.
     running: OnceCell<Running>,
     /// How many claims were won, taken and unavailable.
@@ -76,20 +81,31 @@ struct Running {
 }
 
 impl ClaimService {
-    pub(crate) fn new(config: &NodeConfig, datastore: Arc<Datastore>, is_deterministic: bool) -> Arc<Self> {
-        let voters = VoterList::from_iter(config.voters.value.iter().filter(|_| !is_deterministic));
+    pub(crate) fn new(
+        config: &NodeConfig,
+        datastore: Arc<Datastore>,
+        is_deterministic: bool,
+    ) -> Result<Arc<Self>, NodeError> {
         let path = datastore.path();
+        let restored = Restored::read(path).map_err(NodeError::Setting)?;
+        let has_own_list = !config.voters.value.is_empty() || !config.clustered();
+        let voters = if has_own_list { &config.voters.value } else { &restored.voters };
+        let voters = VoterList::from_iter(voters.iter().filter(|_| !is_deterministic));
         let role = if is_deterministic {
             Role::Deterministic
         } else if config.clustered() || !voters.is_empty() {
             Role::Configured
-        } else if path.join(SEAT_FILE).exists() || KnownNodes::load(path).all().len() > 1 {
+        } else if restored.was_in_cluster
+            || path.join(SEAT_FILE).exists()
+            || KnownNodes::load(path).all().len() > 1
+        {
             Role::Detached
         } else {
             Role::Alone
         };
         let name = config.node_name.value.clone().unwrap_or_default();
-        Arc::new(Self {
+        Ok(Arc::new(Self {
+            is_restored_sole_voter: restored.may_lack_claims && voters.names().eq([name.as_str()]),
             datastore,
             name,
             voters,
@@ -97,7 +113,7 @@ impl ClaimService {
             running: OnceCell::new(),
             results: Default::default(),
             inspector: OnceLock::new(),
-        })
+        }))
     }
 
     /// Starts the task, unless it runs. A cluster calls this before it receives a batch, since the seat is checked against the rows.
@@ -127,7 +143,10 @@ impl ClaimService {
                 (Config::new(open.node, self.name.clone(), self.voters.clone(), seat), rand::random())
             }
         };
-        let (protocol, started) = (Arc::new(Mutex::new(Claims::new(config, run))), Instant::now());
+        let mut protocol = Claims::new(config, run);
+        protocol
+            .delay_joining(self.is_restored_sole_voter.then(|| sole_voter::first_reason(network.is_some())));
+        let (protocol, started) = (Arc::new(Mutex::new(protocol)), Instant::now());
         let (calls, incoming) = mpsc::unbounded_channel();
         let task = Task::new(protocol.clone(), started, replica, file, self.role == Role::Deterministic);
         numax_tasks::spawn(task.run(incoming, network.unwrap_or_else(Network::none)));

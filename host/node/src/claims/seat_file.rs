@@ -40,6 +40,11 @@ pub(super) fn load(file: &Path, rows: &Reader) -> io::Result<Option<Seat>> {
     Ok(seat)
 }
 
+/// The voter list in the file, or an empty one.
+pub(crate) fn seated_voters(file: &Path) -> Vec<String> {
+    state_file::read::<Stored>(file).ok().flatten().map(|stored| stored.voters).unwrap_or_default()
+}
+
 pub(super) fn save(file: &Path, Seat { name, voters, token, batch }: Seat) -> io::Result<()> {
     let batch = (batch.origin.node.to_string(), batch.origin.start, batch.seq);
     state_file::write(

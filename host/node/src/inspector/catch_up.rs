@@ -75,7 +75,7 @@ impl Inspector {
     }
 
     pub(crate) fn is_retired(&self, node: NodeId) -> bool {
-        self.node.net.is_retired(node)
+        self.node.known_nodes.is_gone(node, &self.node.net)
     }
 
     async fn catch_up_with(&self, node: NodeId, addresses: &[String]) -> Result<(), String> {

@@ -109,7 +109,7 @@ impl Source for InSnapshots {
 
 pub(crate) fn problem(error: HistoryError) -> Problem {
     match error {
-        HistoryError::NotATime { .. } | HistoryError::Future { .. } => Problem::usage(error.to_string()),
+        HistoryError::Future { .. } => Problem::usage(error.to_string()),
         HistoryError::BeforeHistory { .. }
         | HistoryError::NoHistory
         | HistoryError::Gap { .. }

@@ -32,9 +32,11 @@ pub(super) fn reference(record: &Record) -> ReleaseRef {
     ReleaseRef { number: record.statement().number, id: record.id().to_string() }
 }
 
-/// The id that releases are signed for, on a node that has no running network. A node without a certificate uses its own id. Blocks.
+/// The id that releases are signed for, on a node that has no running network. A node without a certificate uses that of the backup
+/// from which it was restored, or else its own id. Blocks.
 pub(super) fn cluster_id(config: &NodeConfig, own: NodeId) -> Hash {
-    crate::cluster_of(config).and_then(|id| id.parse().ok()).unwrap_or(Hash(own.0))
+    let standalone = || Hash(crate::facts::standalone_id(&config.datastore.value).unwrap_or(own).0);
+    crate::cluster_of(config).and_then(|id| id.parse().ok()).unwrap_or_else(standalone)
 }
 
 /// The modules that have a verified, an accepted or an ignored release. Blocks.

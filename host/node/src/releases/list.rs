@@ -60,7 +60,7 @@ impl Modules {
         let member = |id: NodeId, name: String| KnownMember {
             id: id.to_string(),
             name: if name.is_empty() { id.short() } else { name },
-            revoked: net.is_revoked(id) || net.is_retired(id),
+            revoked: net.is_revoked(id) || known.is_gone(id, net),
         };
         known.all().into_iter().map(|(id, entry)| member(id, entry.name)).collect()
     }

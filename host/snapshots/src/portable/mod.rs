@@ -11,6 +11,8 @@
 //!                   end:  rows u64 | bytes of keys and values u64
 //! hash   = BLAKE3; the header's over all before it, a chunk's over the hash before it, its kind and its packed bytes
 //! ```
+//! The manifest may have one more member, `facts`, with the content of the snapshot's `facts.json`, which has its own version.
+//!
 //! Each hash covers the one before, so that chunks cannot be left out, doubled or exchanged, and the end proves the whole.
 
 use std::{
@@ -29,6 +31,7 @@ use numax_store_tools::scratch::Scratch;
 use crate::{
     Progress, Row, Snapshot, SnapshotError,
     error::{damaged, failed},
+    facts::Contents,
     files,
     manifest::{Counts, Manifest},
     shelf::Draft,
@@ -48,6 +51,15 @@ const MAX_MANIFEST: u32 = 64 << 20;
 /// zstd's own default.
 const LEVEL: i32 = 3;
 
+/// The JSON of the header.
+#[derive(serde::Serialize)]
+struct Header<'a> {
+    #[serde(flatten)]
+    manifest: &'a Manifest,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    facts: Option<&'a Contents>,
+}
+
 /// Writes rows, packed on several threads.
 pub(crate) struct Packer<W> {
     out: W,
@@ -61,8 +73,8 @@ pub(crate) struct Packer<W> {
 
 impl<W: Write> Packer<W> {
     /// Writes the header.
-    pub(crate) fn new(mut out: W, manifest: &Manifest) -> std::io::Result<Self> {
-        let json = manifest.to_json();
+    pub(crate) fn new(mut out: W, manifest: &Manifest, facts: Option<&Contents>) -> std::io::Result<Self> {
+        let json = serde_json::to_vec_pretty(&Header { manifest, facts })?;
         let mut header = MAGIC.to_vec();
         header.extend_from_slice(&VERSION.to_le_bytes());
         header.extend_from_slice(&u32::try_from(json.len()).unwrap_or(u32::MAX).to_le_bytes());
@@ -135,6 +147,7 @@ pub(crate) struct Unpacker<R> {
     /// What errors call the file.
     name: String,
     manifest: Manifest,
+    facts: Option<Contents>,
     hash: blake3::Hash,
     index: u64,
     /// Bytes read so far.
@@ -177,9 +190,12 @@ impl<R: Read> Unpacker<R> {
         }
         let manifest = Manifest::parse(&json, name)?;
         manifest.check_schema()?;
+        let header: serde_json::Value = serde_json::from_slice(&json).unwrap_or_default();
+        let facts =
+            header.get("facts").map(|it| Contents::parse(it.to_string().as_bytes(), name)).transpose()?;
         let read = (head.len() + json.len() + HASH) as u64;
         let (hash, counts) = (want, Counts::default());
-        Ok(Self { input, name: name.to_string(), manifest, hash, index: 0, read, counts })
+        Ok(Self { input, name: name.to_string(), manifest, facts, hash, index: 0, read, counts })
     }
 
     pub(crate) fn manifest(&self) -> &Manifest {
@@ -274,7 +290,8 @@ impl Snapshot {
         let total = manifest.row_bytes;
         let wrong = || failed("writing", file);
         let out = File::create(&temporary).map_err(wrong())?;
-        let mut packer = Packer::new(BufWriter::with_capacity(1 << 20, out), &manifest).map_err(wrong())?;
+        let (out, facts) = (BufWriter::with_capacity(1 << 20, out), self.contents()?);
+        let mut packer = Packer::new(out, &manifest, facts.as_ref()).map_err(wrong())?;
         self.each_row(scratch, &crate::quiet, |row| {
             packer.put(&row).map_err(wrong())?;
             progress(packer.counts.row_bytes, total);
@@ -316,6 +333,7 @@ pub(crate) fn unpack_file(
         progress(unpacker.read, total);
     }
     filler.finish()?;
+    unpacker.facts.map(|facts| facts.store(draft.path())).transpose()?;
     manifest.engine = engine.name().to_string();
     Ok((draft, manifest))
 }

@@ -21,7 +21,7 @@ fn rows() -> Vec<Row> {
 }
 
 fn pack(rows: &[Row]) -> Vec<u8> {
-    let mut packer = Packer::new(Vec::new(), &manifest(rows)).unwrap();
+    let mut packer = Packer::new(Vec::new(), &manifest(rows), None).unwrap();
     rows.iter().for_each(|row| packer.put(row).unwrap());
     packer.finish().unwrap().0
 }

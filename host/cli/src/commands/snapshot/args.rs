@@ -100,18 +100,18 @@ pub(crate) enum SnapshotCommand {
         /// Snapshot id, a prefix of it, or `latest`; also DIR/ID or s3://BUCKET/PREFIX/ID
         #[arg(value_name = "ID", required_unless_present = "at")]
         id: Option<String>,
-        /// Restore the state at this time from the log archive: RFC 3339, a form such as "10m ago", or `latest`
+        /// Restore the state at this time from the cluster's log archives: RFC 3339, a form such as "10m ago", or `latest`
         #[arg(long, value_name = "TIME", conflicts_with = "id")]
         at: Option<String>,
-        /// With --at: use the archive of the node whose id begins with this [default: this node's, or else the most recent]
+        /// With --at: use only the archive of the node whose id begins with this (repeatable) [default: all of the cluster]
         #[arg(long, value_name = "NODE", requires = "at", conflicts_with = "id")]
-        from: Option<String>,
+        from: Vec<String>,
         #[command(flatten)]
         place: Place,
         /// Storage engine: redb, fjall, sled [default: the datastore's, or for a new datastore the snapshot's]
         #[arg(long, value_name = "ENGINE")]
         storage: Option<String>,
-        /// Allow a snapshot from another cluster
+        /// Allow a backup from another cluster, and take neither its name, members nor voters
         #[arg(long)]
         other_cluster: bool,
     },

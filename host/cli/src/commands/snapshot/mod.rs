@@ -1,16 +1,18 @@
 //! `numax snapshot`: making, listing, putting back, packing and unpacking snapshots of a datastore on disk.
 
 mod args;
+mod restore;
 mod restore_at;
+mod restore_id;
 
 use std::path::Path;
 
 use numax_admin::ClientError;
 use numax_introspect::{ListedSnapshot, SnapshotFacts};
 use numax_node::config::{NodeConfig, load};
-use numax_node::{cluster_of, snapshot_facts};
+use numax_node::snapshot_facts;
 use numax_replica::{CoreConfig, Durability, Meta, Replica, ReplicaConfig, engine_of};
-use numax_snapshots::{CreateOptions, Found, Location, RestoreOptions, Snapshot, SnapshotError};
+use numax_snapshots::{Found, Location, Repository, Snapshot, SnapshotError};
 use numax_store::{Engine, FsDisk};
 use serde_json::json;
 
@@ -27,10 +29,10 @@ pub(crate) fn run(args: &SnapshotArgs) -> Result<(), Failure> {
         SnapshotCommand::Create { place, remote } => create(place, remote),
         SnapshotCommand::List { place, remote, verify } => list(place, remote, *verify),
         SnapshotCommand::Restore { at: Some(at), from, place, storage, other_cluster, .. } => {
-            restore_at::run(at, from.as_deref(), place, storage.as_deref(), *other_cluster)
+            restore_at::run(at, from, place, storage.as_deref(), *other_cluster)
         }
         SnapshotCommand::Restore { id, place, storage, other_cluster, .. } => {
-            restore(id.as_deref().unwrap_or_default(), place, storage.as_deref(), *other_cluster)
+            restore_id::run(id.as_deref().unwrap_or_default(), place, storage.as_deref(), *other_cluster)
         }
         SnapshotCommand::Export { id, file, place } => export(id, file, place),
         SnapshotCommand::Import { file, place, storage } => import(file, place, storage.as_deref()),
@@ -54,28 +56,23 @@ fn failed(error: SnapshotError) -> Failure {
     Failure::failed(error)
 }
 
-/// The snapshot that was meant: a folder or a URL of its own, or one of the datastore's.
-fn find(config: &NodeConfig, id: &str) -> Result<Snapshot, Failure> {
-    if Location::is_url(id) {
+/// The snapshot that was meant: a folder or a URL of its own, or one of the datastore's. If it was chosen as `latest`, this also
+/// returns the location that it was chosen from.
+fn find(config: &NodeConfig, id: &str) -> Result<(Snapshot, Option<Repository>), Failure> {
+    let (location, id) = if Location::is_url(id) {
         let location: Location = id.parse().map_err(Failure::usage)?;
-        let Some((location, id)) = location.split() else {
-            return Err(Failure::usage(format!(
-                "{id} does not name a snapshot; append a snapshot id or `latest`"
-            )));
-        };
-        return config.snapshots_at(&location).and_then(|there| there.find(&id)).map_err(failed);
-    }
-    let path = Path::new(id);
-    if path.join("manifest.json").is_file() {
-        return Snapshot::open(path).map_err(failed);
-    }
-    // No id has a slash: it is a folder, and behind it what is meant there.
-    let named = id.contains('/').then(|| Location::from(path).split()).flatten();
-    let snapshot = match named {
-        Some((folder, id)) => config.snapshots_at(&folder).and_then(|there| there.find(&id)),
-        None => config.snapshots().and_then(|there| there.find(id)),
+        location.split().ok_or_else(|| {
+            Failure::usage(format!("{id} does not name a snapshot; append a snapshot id or `latest`"))
+        })?
+    } else if Path::new(id).join("manifest.json").is_file() {
+        return Ok((Snapshot::open(Path::new(id)).map_err(failed)?, None));
+    } else {
+        // No id has a slash: it is a folder, and behind it what is meant there.
+        let named = id.contains('/').then(|| Location::from(Path::new(id)).split()).flatten();
+        named.unwrap_or_else(|| (config.snapshot_location(), id.to_owned()))
     };
-    snapshot.map_err(failed)
+    let repository = config.snapshots_at(&location).map_err(failed)?;
+    Ok((repository.find(&id).map_err(failed)?, (id == "latest").then_some(repository)))
 }
 
 /// The node that `--node` names.
@@ -118,13 +115,13 @@ fn create(place: &Place, remote: &RemoteArgs) -> Result<(), Failure> {
     }
     let repository = config.snapshots().map_err(failed)?;
     let node = config.node_key().map_err(Failure::failed)?.id();
+    let options = config.snapshot_options(node).map_err(failed)?;
     let engine = engine_of(datastore).map_err(Failure::failed)?.unwrap_or_default();
     // Whatever the node runs with: what is written while the datastore is open here is little, and should stay.
     let core = CoreConfig { durability: Durability::Fsync, ..CoreConfig::new(node) };
     let replica = Replica::open(ReplicaConfig { engine, core, ..ReplicaConfig::new(datastore, node) });
     let replica = replica.map_err(Failure::failed)?;
     let meter = Meter::new("writing");
-    let options = CreateOptions { cluster: cluster_of(&config), ..CreateOptions::default() };
     let made = repository.create(&replica, &options, &|done, total| meter.at(done, total));
     drop(meter);
     let threads = tokio::runtime::Builder::new_current_thread().build();
@@ -217,38 +214,9 @@ fn print_list(listed: &[ListedSnapshot], whereabouts: &str, as_json: bool) -> Re
     result
 }
 
-fn restore(id: &str, place: &Place, storage: Option<&str>, other_cluster: bool) -> Result<(), Failure> {
-    let config = settings(place)?;
-    let engine = engine(storage)?;
-    let snapshot = find(&config, id)?;
-    let datastore = &config.datastore.value;
-    let node = config.node_key().map_err(Failure::failed)?.id();
-    let options = RestoreOptions { node, engine, cluster: cluster_of(&config), other_cluster };
-    let meter = Meter::new("copying");
-    let done = snapshot.restore(datastore, &options, &|done, total| meter.at(done, total)).map_err(failed)?;
-    drop(meter);
-    let manifest = snapshot.manifest();
-    if place.json {
-        print_json(&json!({
-            "id": manifest.id,
-            "datastore": datastore,
-            "node": node.to_string(),
-            "replaced": done.replaced,
-            "other_node": done.other_node,
-        }));
-        return Ok(());
-    }
-    print(&manifest.id);
-    eprintln!("{} was restored from this snapshot", datastore.display());
-    if done.other_node {
-        eprintln!("the snapshot is from another node, so node-local keys were skipped; this node is {node}");
-    }
-    Ok(())
-}
-
 fn export(id: &str, file: &Path, place: &Place) -> Result<(), Failure> {
     let config = settings(place)?;
-    let snapshot = find(&config, id)?;
+    let (snapshot, _) = find(&config, id)?;
     let meter = Meter::new("packing");
     let bytes = snapshot
         .export(file, &config.snapshot_scratch(), &|done, total| meter.at(done, total))

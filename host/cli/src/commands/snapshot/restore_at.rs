@@ -1,69 +1,79 @@
-//! `numax snapshot restore --at`: builds a datastore for a past time from a log archive.
+//! `numax snapshot restore --at`: builds a datastore for a past time from the log archives of a cluster.
 
-use numax_history::archive::{Archive, Choice};
+use numax_crdt::VersionVector;
+use numax_history::archive::{Choice, Line, Plan, Verdict};
 use numax_history::{HistoryError, parse_time};
-use numax_node::cluster_of;
-use numax_replica::Meta;
+use numax_node::RestoreTarget;
 use numax_replica::at_rest::now_ms;
-use numax_snapshots::RestoreOptions;
-use numax_store::FsDisk;
+use numax_snapshots::{Facts, RestoreOptions};
 use numax_store_tools::names::time;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::{Place, engine, failed, print, print_json, settings};
+use super::restore::Outcome;
+use super::{Place, engine, failed, print, settings};
 use crate::exit::Failure;
 use crate::progress::Meter;
 
 pub(super) fn run(
     at: &str,
-    from: Option<&str>,
+    from: &[String],
     place: &Place,
     storage: Option<&str>,
     other_cluster: bool,
 ) -> Result<(), Failure> {
     let (config, engine) = (settings(place)?, engine(storage)?);
     let at_ms = (at != "latest").then(|| past_time(at)).transpose()?;
-    let (datastore, cluster) = (&config.datastore.value, cluster_of(&config));
-    // Asking for the key would create one, and a refused restore must leave nothing behind.
-    let meta = datastore.is_dir().then(|| Meta::load(&FsDisk::open(datastore).ok()?).ok()?).flatten();
-    let node = meta.and_then(|meta| meta.owner().ok());
-    let choice = Choice { at_ms, from, node, cluster: cluster.as_deref() };
-    let archive = Archive::choose(&config.snapshots().map_err(failed)?, &choice).map_err(Failure::failed)?;
-    let at_ms = at_ms.or(archive.end_ms()).unwrap_or_default();
+    let (datastore, target) = (&config.datastore.value, RestoreTarget::of(&config, other_cluster));
+    let is_own_cluster =
+        |cluster: Option<&str>, facts: &Facts| target.is_same_cluster(cluster, facts) == Some(true);
+    let choice = Choice { at_ms, from, known: &target.known(), is_own_cluster: &is_own_cluster };
+    let plan = Plan::new(&config.snapshots().map_err(failed)?, &choice).map_err(Failure::failed)?;
+    let (adoption, time_ms) = (target.adoption(plan.cluster(), plan.facts()), plan.time_ms());
 
+    // This creates a key, so it comes after the choice: a refused restore must leave nothing behind.
     let node = config.node_key().map_err(Failure::failed)?.id();
-    let options = RestoreOptions { node, engine, cluster, other_cluster };
+    let options = RestoreOptions { node, engine, cluster: adoption.cluster.clone(), other_cluster };
+    let store_facts =
+        |writes: &VersionVector| adoption.store(node, writes, at_ms.is_some() || !from.is_empty());
     let meter = Meter::new("restoring");
     let progress = |done, total| meter.at(done, total);
-    let done = archive.restore(at_ms, datastore, &config.snapshot_scratch(), &options, &progress);
+    let done = plan.restore(datastore, &config.snapshot_scratch(), &options, &store_facts, &progress);
     drop(meter);
     let done = done.map_err(Failure::failed)?;
     done.notes.iter().for_each(|note| eprintln!("note: {note}"));
+    let outcome = Outcome { config: &config, node, adoption: &adoption, restored: done.restored };
     if place.json {
-        print_json(&json!({
-            "id": done.snapshot,
-            "at_ms": at_ms,
-            "from": archive.node().to_string(),
-            "datastore": datastore,
-            "node": node.to_string(),
-            "replaced": done.restored.replaced,
-            "other_node": done.restored.other_node,
-        }));
+        let archives = Vec::from_iter(done.archives.iter().map(archive_json));
+        let from = done.node.to_string();
+        outcome
+            .print_json(json!({ "id": done.snapshot, "at_ms": time_ms, "from": from, "archives": archives }));
         return Ok(());
     }
-    print(&time(at_ms));
-    eprintln!(
-        "{} was restored to this time, from the archive of node {}",
-        datastore.display(),
-        archive.node().short()
-    );
-    if done.restored.other_node {
-        eprintln!("the archive is from another node, so node-local keys were skipped; this node is {node}");
+    print(&time(time_ms));
+    eprintln!("{} was restored to this time. The archives:", datastore.display());
+    done.archives.iter().for_each(|line| eprintln!("  {line}"));
+    if done.archives.iter().any(|line| matches!(line.verdict, Some(Verdict::Revoked | Verdict::RolledBack))) {
+        eprintln!(
+            "to get the writes that were left out, name their archive with --from NODE and give its last time"
+        );
     }
-    eprintln!(
-        "a peer that has later writes will send them back; to stay at this time, restore every node before you start one"
-    );
+    outcome.print_facts();
+    if at_ms.is_some() {
+        eprintln!(
+            "a peer that has later writes will send them back; to stay at this time, restore every node before you start one"
+        );
+    }
     Ok(())
+}
+
+fn archive_json(line: &Line) -> Value {
+    json!({
+        "node": line.node.to_string(),
+        "name": line.name,
+        "from_ms": line.period.from_ms,
+        "to_ms": line.period.to_ms,
+        "result": line.verdict.map(|verdict| verdict.words().0),
+    })
 }
 
 fn past_time(text: &str) -> Result<u64, Failure> {

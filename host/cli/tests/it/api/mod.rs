@@ -14,6 +14,7 @@ mod import;
 mod keys;
 mod modules;
 mod readiness;
+mod recovery;
 mod releases;
 mod retire;
 mod short_forms;

@@ -24,6 +24,12 @@ fn any_damaged_file_is_named_and_the_datastore_is_unchanged() {
                 Some(damaged) => fs::write(archive.join(path), damaged).unwrap(),
                 None => fs::remove_file(archive.join(path)).unwrap(),
             }
+            if path == Path::new("facts.json") {
+                let elsewhere = tempfile::tempdir().unwrap();
+                let notes = restore(&world.location, 1, at_ms, elsewhere.path(), 99).unwrap().notes;
+                assert!(notes.concat().contains("facts.json is missing or unreadable"), "{notes:?}");
+                continue;
+            }
             let error = restore(&world.location, 1, at_ms, &datastore, 1).unwrap_err().to_string();
             assert!(error.contains(path.file_name().unwrap().to_str().unwrap()), "{path:?}: {error}");
             assert!(files(&datastore) == before, "{path:?}");
@@ -71,4 +77,29 @@ fn a_copy_that_was_interrupted_before_its_index_is_repeated() {
     fs::write(&index, before).unwrap();
     let _node = world.start(1);
     assert_eq!(state_at(&world.location, 1, last).unwrap().0, 2);
+}
+
+#[test]
+fn a_file_that_disappears_is_reported_and_a_new_snapshot_replaces_it() {
+    let world = World::new();
+    let node = world.start(1);
+    node.write();
+    node.archive();
+    let first = world.archive_dir(1).join("000001");
+    for (path, content) in files(&first) {
+        fs::remove_file(first.join(&path)).unwrap();
+        node.writer.verify(false).unwrap();
+        assert!(node.writer.missing().is_some() && node.writer.is_snapshot_due(), "{path:?}");
+        fs::write(first.join(path), content).unwrap();
+        node.writer.verify(false).unwrap();
+        assert_eq!(node.writer.missing(), None);
+    }
+    for gone in [first, world.archive_dir(1)] {
+        fs::remove_dir_all(&gone).unwrap();
+        node.writer.copy().unwrap();
+        node.writer.verify(true).unwrap();
+        node.archive();
+        assert!(Path::new(&node.writer.missing().unwrap()).starts_with(&gone));
+        assert_eq!(world.merged(None).unwrap().0, 1);
+    }
 }

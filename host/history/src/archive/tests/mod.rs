@@ -3,6 +3,7 @@
 mod bucket;
 mod damage;
 mod fixture;
+mod merging;
 mod periods;
 mod pruning;
 
@@ -11,17 +12,19 @@ use std::{
     fs,
     path::{Path, PathBuf},
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
 };
 
-use numax_crdt::{Key, NodeId};
+use numax_crdt::{Key, NodeId, VersionVector};
 use numax_replica::{Draft, Given, Replica, ReplicaConfig};
-use numax_snapshots::{Repository, RestoreOptions, quiet};
+use numax_snapshots::{Facts, Repository, RestoreOptions, facts::Restore, quiet};
 
-use super::{Archive, ArchiveError, Period, Schedule, Writer, WriterOptions};
+use super::{
+    Archive, ArchiveError, Choice, Period, Plan, RestoredAt, Schedule, Verdict, Writer, WriterOptions,
+};
 
 /// 2023-11-14T22:13:20Z.
 const START_MS: u64 = 1_700_000_000_000;
@@ -45,11 +48,13 @@ fn block_on<T>(work: impl Future<Output = T>) -> T {
 struct Clocks {
     wall_ms: Arc<AtomicU64>,
     monotonic_ms: Arc<AtomicU64>,
+    /// What each node knows about its cluster.
+    facts: Arc<Mutex<BTreeMap<NodeId, Facts>>>,
 }
 
 impl Clocks {
     fn new() -> Self {
-        Self { wall_ms: Arc::new(START_MS.into()), monotonic_ms: Arc::default() }
+        Self { wall_ms: Arc::new(START_MS.into()), monotonic_ms: Arc::default(), facts: Arc::default() }
     }
 
     fn now(&self) -> u64 {
@@ -59,6 +64,16 @@ impl Clocks {
     fn pass(&self, ms: u64) {
         self.wall_ms.fetch_add(ms, Ordering::SeqCst);
         self.monotonic_ms.fetch_add(ms, Ordering::SeqCst);
+    }
+
+    fn facts(&self, node: NodeId) -> Facts {
+        self.facts.lock().unwrap().get(&node).cloned().unwrap_or_default()
+    }
+
+    /// Makes `node` know that `other` is revoked and retired.
+    fn retire(&self, node: u8, other: u8) {
+        let list = BTreeMap::from([(id(other).to_string(), String::new())]);
+        self.facts.lock().unwrap().entry(id(node)).or_default().revocations.insert(other.to_string(), list);
     }
 
     fn jump_to(&self, ms: u64) {
@@ -101,6 +116,12 @@ impl Node {
         self.writer.catch_up().unwrap();
     }
 
+    /// Applies the batches of another node.
+    fn fetch(&self, from: &Self) {
+        let page = from.replica.batches_after(&self.replica.vector(), None, 1 << 20).unwrap();
+        block_on(self.replica.ingest(page.batches)).unwrap();
+    }
+
     fn close(self) {
         block_on(self.replica.shutdown()).unwrap();
     }
@@ -108,9 +129,12 @@ impl Node {
 
 fn writer(replica: &Replica, location: &Repository, clocks: &Clocks) -> Writer {
     let (monotonic, began) = (clocks.monotonic_ms.clone(), clocks.monotonic_ms.load(Ordering::SeqCst));
+    let (node, [for_facts, for_retired]) = (replica.node(), [clocks.clone(), clocks.clone()]);
     let options = WriterOptions {
         schedule: Schedule { period: DAY, snapshot_bytes: 1000 },
         cluster: None,
+        facts: Arc::new(move || Ok(for_facts.facts(node))),
+        is_retired: Arc::new(move |other| for_retired.facts(node).is_revoked(other)),
         uptime: Arc::new(move || Duration::from_millis(monotonic.load(Ordering::SeqCst) - began)),
     };
     Writer::new(replica.clone(), location, options)
@@ -122,13 +146,37 @@ fn draft(replica: &Replica) -> Draft {
     draft
 }
 
-fn restore(location: &Repository, from: u8, at_ms: u64, into: &Path, node: u8) -> Result<(), ArchiveError> {
+fn plan(location: &Repository, from: &[u8], at_ms: Option<u64>) -> Result<Plan, ArchiveError> {
+    let from = Vec::from_iter(from.iter().map(|node| id(*node).short()));
+    Plan::new(
+        location,
+        &Choice { at_ms, from: &from, known: &Facts::default(), is_own_cluster: &|_, _| false },
+    )
+}
+
+fn carry_out(
+    plan: Plan,
+    into: &Path,
+    node: u8,
+    before_switch: impl Fn(&VersionVector),
+) -> Result<RestoredAt, ArchiveError> {
     let options = RestoreOptions { node: id(node), engine: None, cluster: None, other_cluster: false };
     let scratch = tempfile::tempdir().unwrap();
-    Archive::open(location, id(from))?
-        .unwrap()
-        .restore(at_ms, into, scratch.path(), &options, &quiet)
-        .map(drop)
+    let before_switch = |writes: &VersionVector| {
+        before_switch(writes);
+        Ok(())
+    };
+    plan.restore(into, scratch.path(), &options, &before_switch, &quiet)
+}
+
+fn restore(
+    location: &Repository,
+    from: u8,
+    at_ms: u64,
+    into: &Path,
+    node: u8,
+) -> Result<RestoredAt, ArchiveError> {
+    carry_out(plan(location, &[from], Some(at_ms))?, into, node, |_| ())
 }
 
 /// Opens a stopped datastore. Returns its number of writes, and the hash of its state.
@@ -142,7 +190,7 @@ fn state(dir: &Path, node: u8) -> (u64, [u8; 32]) {
 /// The state of a new datastore that is restored from a node's archive.
 fn state_at(location: &Repository, from: u8, at_ms: u64) -> Result<(u64, [u8; 32]), ArchiveError> {
     let dir = tempfile::tempdir().unwrap();
-    restore(location, from, at_ms, dir.path(), 99).map(|()| state(dir.path(), 99))
+    restore(location, from, at_ms, dir.path(), 99).map(|_| state(dir.path(), 99))
 }
 
 fn periods(location: &Repository, node: u8) -> Vec<Period> {
@@ -186,6 +234,29 @@ impl World {
         let node = Node::open(&self.datastore(node), node, &self.location, &self.clocks);
         node.archive();
         node
+    }
+
+    /// Restores a node from all archives, and records that as the command does.
+    fn restore(&self, node: u8, at_ms: Option<u64>) -> Result<RestoredAt, ArchiveError> {
+        self.clocks.pass(1000);
+        let plan = plan(&self.location, &[], at_ms)?;
+        let facts = plan.facts();
+        carry_out(plan, &self.datastore(node), node, |writes| {
+            let mut facts = facts.clone();
+            facts.restores.push(Restore {
+                done_ms: self.clocks.now(),
+                is_rollback: at_ms.is_some(),
+                writes: writes.clone(),
+            });
+            self.clocks.facts.lock().unwrap().insert(id(node), facts);
+        })
+    }
+
+    /// The number of writes in a restore from all archives, and the verdict on each period.
+    fn merged(&self, at_ms: Option<u64>) -> Result<(u64, Vec<Verdict>), ArchiveError> {
+        let dir = tempfile::tempdir().unwrap();
+        let done = carry_out(plan(&self.location, &[], at_ms)?, dir.path(), 99, |_| ())?;
+        Ok((state(dir.path(), 99).0, done.archives.iter().filter_map(|line| line.verdict).collect()))
     }
 
     fn archive_dir(&self, node: u8) -> PathBuf {

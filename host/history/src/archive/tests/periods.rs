@@ -1,11 +1,10 @@
 //! Which times an archive covers, and that each of them is restored exactly.
 
-use numax_crdt::VersionVector;
 use numax_replica::CoreConfig;
 use numax_snapshots::CreateOptions;
 
 use super::*;
-use crate::archive::{Choice, Copied};
+use crate::archive::Copied;
 
 #[test]
 fn a_restore_equals_the_datastore_at_that_time_across_snapshots_and_a_restart() {
@@ -26,7 +25,7 @@ fn a_restore_equals_the_datastore_at_that_time_across_snapshots_and_a_restart() 
         assert_eq!(state_at(&world.location, 1, *at_ms).unwrap(), (number as u64 + 1, *hash));
         assert_eq!(state_at(&world.location, 1, at_ms - 1).unwrap().0, number as u64);
     }
-    assert!(state_at(&world.location, 1, START_MS).unwrap_err().to_string().contains("before the history"));
+    assert!(state_at(&world.location, 1, START_MS).unwrap_err().to_string().contains("no archive in"));
 }
 
 #[test]
@@ -60,28 +59,29 @@ fn a_restore_starts_a_new_period_and_the_old_one_stays_readable() {
     assert_eq!((old.to_ms, new.from_ms), (second + 1000, restarted));
     let counts = [second, restarted, third].map(|at_ms| state_at(&world.location, 1, at_ms).unwrap().0);
     assert_eq!(counts, [2, 1, 2]);
-    assert!(state_at(&world.location, 1, restarted - 1).unwrap_err().to_string().contains("gap"));
+    assert!(state_at(&world.location, 1, restarted - 1).unwrap_err().to_string().contains("no archive in"));
 }
 
 #[test]
-fn rows_that_bypass_the_log_leave_a_gap_from_the_last_archived_write() {
+fn rows_that_bypass_the_log_leave_a_gap_from_the_last_write_of_a_peer() {
     let world = World::new();
-    let node = world.start(1);
-    let last = node.write();
+    let (node, peer) = (world.start(1), world.start(2));
+    let last = peer.write();
+    node.fetch(&peer);
     node.archive();
-    let peer = world.start(2);
-    let page = node.replica.batches_after(&VersionVector::new(), None, 1 << 20).unwrap();
-    block_on(peer.replica.ingest(page.batches)).unwrap();
     let missed = peer.write();
+    // A node writes and copies its log while it is cut off.
+    node.write();
     node.archive();
+    peer.fetch(&node);
     node.close();
     let snapshot = world.location.create(&peer.replica, &CreateOptions::default(), &quiet).unwrap();
     let options = RestoreOptions { node: id(1), engine: None, cluster: None, other_cluster: false };
     snapshot.restore(&world.datastore(1), &options, &quiet).unwrap();
     let _node = world.start(1);
     assert_eq!(periods(&world.location, 1)[0].to_ms, last);
-    assert!(state_at(&world.location, 1, missed).unwrap_err().to_string().contains("gap"));
-    assert_eq!(state_at(&world.location, 1, world.clocks.now()).unwrap().0, 2);
+    assert!(state_at(&world.location, 1, missed).unwrap_err().to_string().contains("no archive in"));
+    assert_eq!(state_at(&world.location, 1, world.clocks.now()).unwrap().0, 3);
 }
 
 /// Writes many times the log's budget between two copies. Returns the number of periods afterwards.
@@ -133,10 +133,7 @@ fn nodes_share_a_location_with_each_other_and_with_ordinary_snapshots() {
     let (one, two) = (world.start(1), world.start(2));
     let both = one.write();
     one.archive();
-    let error = Archive::choose(&world.location, &Choice::default()).unwrap_err().to_string();
-    assert!(error.contains("unrelated nodes; choose one with --from"), "{error}");
-    let page = one.replica.batches_after(&VersionVector::new(), None, 1 << 20).unwrap();
-    block_on(two.replica.ingest(page.batches)).unwrap();
+    two.fetch(&one);
     two.archive();
     let only_two = world.clocks.now();
     let ordinary = world.location.create(&one.replica, &CreateOptions::default(), &quiet).unwrap();
@@ -144,20 +141,10 @@ fn nodes_share_a_location_with_each_other_and_with_ordinary_snapshots() {
     assert_eq!(world.location.prune(0, None).unwrap(), [ordinary.manifest().id.clone()]);
     assert_eq!(state_at(&world.location, 1, both).unwrap().0, 1);
 
-    let choose = |choice| Archive::choose(&world.location, &choice).map(|archive| archive.node());
-    let at = |at_ms| Choice { at_ms: Some(at_ms), ..Choice::default() };
-    assert_eq!(choose(at(both)).unwrap(), id(2), "it reaches further");
-    assert_eq!(choose(Choice { node: Some(id(1)), ..at(both) }).unwrap(), id(1));
-    assert_eq!(choose(Choice { node: Some(id(1)), ..at(only_two) }).unwrap(), id(2));
-    assert_eq!(choose(Choice { from: Some("0101"), ..at(both) }).unwrap(), id(1));
-    for (choice, words) in [
-        (Choice { from: Some("0"), ..at(both) }, "exactly one of the nodes"),
-        (Choice { from: Some("0101"), ..at(only_two) }, "node 01010101: 2023-11-14T22:13:21.000Z to"),
-        (at(START_MS), "no archive in"),
-    ] {
-        let error = choose(choice).unwrap_err().to_string();
-        assert!(error.contains(words), "{error}");
-    }
+    let error = plan(&world.location, &[1], Some(only_two)).unwrap_err().to_string();
+    assert!(error.contains("node 01010101: 2023-11-14T22:13:21.000Z to"), "{error}");
+    let error = plan(&world.location, &[3], None).unwrap_err().to_string();
+    assert!(error.contains("exactly one of the nodes"), "{error}");
 }
 
 #[test]

@@ -1,6 +1,9 @@
-//! Writes one node's archive: copies the log, takes snapshots and prunes.
+//! Writes one node's archive: copies the log and takes snapshots. Its children prune and verify the archive.
 //!
 //! Every step reads the index, changes it and writes it back. A step that fails at any point can therefore be repeated.
+
+mod pruning;
+mod verify;
 
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -8,14 +11,16 @@ use std::{
 };
 
 use bytes::Bytes;
-use numax_crdt::BatchHeader;
+use numax_crdt::{BatchHeader, NodeId, Origin};
 use numax_replica::{LogPage, Read, Replica, Told, at_rest::StateView};
-use numax_snapshots::{CreateOptions, Repository};
+use numax_snapshots::{CreateOptions, Facts, Repository};
 
+pub use self::pruning::LastCopy;
 use super::{
     ArchiveError, Period,
+    facts_file::FactsFile,
     index::{Index, Span, Token, folder_of},
-    log_file, prune,
+    log_file,
     reader::periods,
     schedule::{Schedule, millis},
 };
@@ -27,6 +32,10 @@ pub struct WriterOptions {
     pub schedule: Schedule,
     /// The node's cluster, if it has one.
     pub cluster: Option<String>,
+    /// Reads what the node knows about its cluster now.
+    pub facts: Arc<dyn Fn() -> Result<Facts, String> + Send + Sync>,
+    /// Whether a node is retired, so that its archive is to be pruned.
+    pub is_retired: Arc<dyn Fn(NodeId) -> bool + Send + Sync>,
     /// A monotonic clock that starts at zero with the writer.
     pub uptime: Arc<dyn Fn() -> Duration + Send + Sync>,
 }
@@ -47,6 +56,7 @@ pub enum Copied {
 /// The writer of a datastore's archive. One thread may copy while another takes snapshots and prunes. All calls block.
 pub struct Writer {
     replica: Replica,
+    location: Repository,
     folder: Repository,
     options: WriterOptions,
     token: Token,
@@ -54,6 +64,11 @@ pub struct Writer {
     session: Mutex<Session>,
     /// The index as it was last read or written.
     known: Mutex<Option<Index>>,
+    /// The facts as they were last written.
+    facts: Mutex<FactsFile>,
+    losses: Mutex<verify::Losses>,
+    /// What the last pruning of retired nodes' archives has kept.
+    kept_of_retired: Mutex<Vec<LastCopy>>,
 }
 
 #[derive(Default)]
@@ -61,6 +76,8 @@ struct Session {
     /// [`Index::uptime_ms`] when this writer first read the index.
     earlier_uptime_ms: Option<u64>,
     has_written: bool,
+    /// Whether the location has [`Writer::facts`].
+    has_stored_facts: bool,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -75,7 +92,9 @@ impl Writer {
         let mut token = Token::default();
         blake3::Hasher::new().update(unique.as_bytes()).finalize_xof().fill(&mut token);
         let folder = folder_of(location, replica.node());
-        Self { replica, folder, options, token, session: Mutex::default(), known: Mutex::default() }
+        let (session, known, facts, losses, kept_of_retired) = Default::default();
+        let location = location.clone();
+        Self { replica, location, folder, options, token, session, known, facts, losses, kept_of_retired }
     }
 
     /// Keeps the whole log from being trimmed, within the limits of [`Replica::hold_log`]. Each copy releases what it has copied.
@@ -100,16 +119,9 @@ impl Writer {
     /// Whether the archive needed a snapshot after the last step.
     #[must_use]
     pub fn is_snapshot_due(&self) -> bool {
-        lock(&self.known)
-            .as_ref()
-            .is_some_and(|index| self.options.schedule.is_snapshot_due(index, self.now_ms()))
-    }
-
-    /// Whether the archive had something to prune after the last step.
-    #[must_use]
-    pub fn is_pruning_due(&self) -> bool {
         lock(&self.known).as_ref().is_some_and(|index| {
-            !index.pruned.is_empty() || self.options.schedule.expired(index, self.now_ms()) > 0
+            self.options.schedule.is_snapshot_due(index, self.now_ms())
+                || lock(&self.losses).affect_latest(index)
         })
     }
 
@@ -143,37 +155,19 @@ impl Writer {
     /// The rows cannot be read, or the location cannot be written.
     pub fn snapshot(&self) -> Result<(), ArchiveError> {
         let Some((span, rows)) = self.update(|index| self.begin_span(index))? else { return Ok(()) };
-        let options =
-            CreateOptions { engine: Some(self.replica.engine()), cluster: self.options.cluster.clone() };
+        let (engine, facts) = (Some(self.replica.engine()), Some(lock(&self.facts).cluster.clone()));
+        let options = CreateOptions { engine, cluster: self.options.cluster.clone(), facts };
         let (folder, is_closed) = (span.folder(&self.folder), || self.replica.is_closed());
         let snapshot = folder.create_until(&rows, self.replica.node(), span.from_ms, &options, &is_closed)?;
         drop(rows);
+        // Written again, so that a rule which deletes old objects does not reach the file.
+        lock(&self.session).has_stored_facts = false;
         self.update(|index| {
             let is_same = |other: &&mut Span| (other.number, other.from_ms) == (span.number, span.from_ms);
             if let Some(span) = index.spans.iter_mut().find(is_same) {
                 span.snapshot = Some(snapshot.manifest().id.clone());
                 span.row_bytes = snapshot.manifest().row_bytes;
             }
-            Ok(())
-        })
-    }
-
-    /// Removes the spans that the period no longer needs.
-    ///
-    /// # Errors
-    /// The index cannot be updated, or a file cannot be removed. The next call continues.
-    pub fn prune(&self) -> Result<(), ArchiveError> {
-        // Readers stop seeing the spans before their files go.
-        let (archive, pruned) = self.update(|index| {
-            let expired = self.options.schedule.expired(index, self.now_ms());
-            index.pruned.extend(index.spans.drain(..expired));
-            Ok((index.id, index.pruned.clone()))
-        })?;
-        for span in &pruned {
-            prune::remove(&self.folder, archive, self.replica.node(), span)?;
-        }
-        self.update(|index| {
-            index.pruned.retain(|span| !pruned.contains(span));
             Ok(())
         })
     }
@@ -194,8 +188,18 @@ impl Writer {
                 return Err(ArchiveError::OtherWriter { place: self.folder.to_string() });
             }
             Some(index) => index,
-            None => Index::new(self.replica.node(), self.token),
+            None => {
+                if std::mem::take(&mut session.has_written) {
+                    lock(&self.losses).lose_all((self.options.uptime)());
+                    session.has_stored_facts = false;
+                }
+                Index::new(self.replica.node(), self.token)
+            }
         };
+        if session.earlier_uptime_ms.is_none() {
+            // A damaged file costs only time, because the archives of retired nodes are noticed again.
+            *lock(&self.facts) = FactsFile::load(&self.folder).ok().flatten().unwrap_or_default();
+        }
         let earlier = *session.earlier_uptime_ms.get_or_insert(index.uptime_ms);
         index.uptime_ms = earlier.saturating_add(millis((self.options.uptime)()));
         index.writer = self.token;
@@ -206,7 +210,24 @@ impl Writer {
         index.store(&self.folder)?;
         session.has_written = true;
         *lock(&self.known) = Some(index);
+        self.store_facts(&mut session)?;
         Ok(result)
+    }
+
+    /// Writes the facts if they have changed.
+    fn store_facts(&self, session: &mut Session) -> Result<(), ArchiveError> {
+        let cluster = (self.options.facts)().map_err(ArchiveError::Datastore)?;
+        let file = {
+            let mut facts = lock(&self.facts);
+            session.has_stored_facts &= facts.cluster == cluster;
+            facts.cluster = cluster;
+            facts.clone()
+        };
+        if !session.has_stored_facts {
+            file.store(&self.folder)?;
+            session.has_stored_facts = true;
+        }
+        Ok(())
     }
 
     /// Also returns the log position from which the archive still needs the log, if that has changed.
@@ -229,15 +250,24 @@ impl Writer {
                 return Ok((Copied::InTransfer, None));
             }
             if is_replaced || self.replica.generation() != generation {
-                // The transfer has brought writes from before the last copy, which the log never had.
-                span.to_ms = span.latest_ms;
+                // A transfer has brought writes from before the last copy, which the log never had.
+                let is_missed = |(origin, seq): (&Origin, u64)| {
+                    origin.node != self.replica.node() && seq > span.end.get(origin)
+                };
+                if self.replica.vector().iter().any(is_missed) {
+                    span.to_ms = span.heard_ms;
+                }
             }
             span.is_cut = true;
             return Ok((Copied::NeedsSnapshot, Some(position)));
         };
-        self.append(archive, span, &page.batches)?;
-        span.to_ms =
-            if page.next.is_none() { span.latest_ms.max(began_ms) } else { span.latest_ms.max(span.to_ms) };
+        let latest_ms = self.append(archive, span, &page.batches)?;
+        if page.next.is_none() {
+            // Not the maximum: the clock may have been set back from a wrong time.
+            span.to_ms = latest_ms.max(span.heard_ms).max(began_ms);
+        } else {
+            span.to_ms = span.to_ms.max(latest_ms);
+        }
         Ok(match page.next {
             None => (Copied::All(position), Some(position)),
             Some(next) => (Copied::Part, Some(next)),
@@ -261,9 +291,9 @@ impl Writer {
         }
     }
 
-    /// Writes the next log file of a span.
-    fn append(&self, archive: Token, span: &mut Span, batches: &[Bytes]) -> Result<(), ArchiveError> {
-        let (now_ms, mut taken) = (self.now_ms(), Vec::with_capacity(batches.len()));
+    /// Writes the next log file of a span. Returns the latest time of its batches, but no later one than now.
+    fn append(&self, archive: Token, span: &mut Span, batches: &[Bytes]) -> Result<u64, ArchiveError> {
+        let (now_ms, mut latest_ms, mut taken) = (self.now_ms(), 0, Vec::with_capacity(batches.len()));
         for batch in batches {
             let header = BatchHeader::peek(batch).map_err(ArchiveError::datastore)?;
             // An abandoned state transfer leaves batches in the log that come again once their dependencies are there.
@@ -273,12 +303,15 @@ impl Writer {
             let ms = header.hlc.ms();
             span.end.set_max(header.origin, header.seq);
             span.earliest_ms = Some(span.earliest_ms.map_or(ms, |earliest| earliest.min(ms)));
-            span.latest_ms = span.latest_ms.max(ms.min(now_ms));
+            latest_ms = latest_ms.max(ms.min(now_ms));
+            if header.origin.node != self.replica.node() {
+                span.heard_ms = span.heard_ms.max(ms.min(now_ms));
+            }
             span.bytes += batch.len() as u64;
             taken.push(batch.clone());
         }
         if taken.is_empty() {
-            return Ok(());
+            return Ok(latest_ms);
         }
         let (folder, file) = (span.folder(&self.folder), span.file(archive, span.files));
         let content = file.encode(&taken)?;
@@ -286,7 +319,7 @@ impl Writer {
         folder.objects().write(&file.name(), content)?;
         span.files += 1;
         span.batches += taken.len() as u64;
-        Ok(())
+        Ok(latest_ms)
     }
 
     /// Adds a span for the current rows, and returns it with a view of them.
@@ -312,8 +345,8 @@ impl Writer {
                 earlier.is_cut = true;
             }
         }
-        let (end, to_ms, latest_ms) = match before {
-            Some(before) => (before.end, before.to_ms, before.latest_ms),
+        let (end, to_ms, heard_ms) = match before {
+            Some(before) => (before.end, before.to_ms, before.heard_ms),
             None => (rows.vector().clone(), from_ms, from_ms),
         };
         let span = Span {
@@ -324,7 +357,7 @@ impl Writer {
             start: rows.vector().clone(),
             end,
             to_ms,
-            latest_ms,
+            heard_ms,
             ..Span::default()
         };
         index.spans.push(span.clone());

@@ -1,0 +1,170 @@
+//! Decides which periods of archives belong to the cluster as it last was.
+//!
+//! A restore forks the data. The restored node usually connects to the others again, and the fork ends. If it does not, the
+//! operator has either rolled the cluster back or started a copy beside it. Each restore leaves a record with its batches, and two
+//! periods have been connected since then if they share a batch beyond those.
+
+use numax_crdt::VersionVector;
+use numax_snapshots::facts::Restore;
+
+use super::part::{Part, Verdict};
+
+/// A period whose data was restored, and another that has not been connected with it since.
+struct Fork<'a> {
+    copy: &'a Part,
+    restore: &'a Restore,
+    other: &'a Part,
+    /// The positions of `copy` and `other`.
+    positions: (usize, usize),
+}
+
+/// Whether both have a batch that `base` lacks.
+fn share_beyond(one: &VersionVector, other: &VersionVector, base: &VersionVector) -> bool {
+    one.iter().any(|(origin, seq)| seq.min(other.get(origin)) > base.get(origin))
+}
+
+impl Fork<'_> {
+    /// Whether the other node still ran when the restored one had started.
+    fn ran_side_by_side(&self) -> bool {
+        self.other.period.to_ms > self.restore.done_ms.max(self.copy.period.from_ms)
+    }
+
+    fn copy_has_written(&self) -> bool {
+        !self.restore.writes.covers_vector(&self.copy.writes)
+    }
+
+    fn other_has_more(&self) -> bool {
+        !self.restore.writes.covers_vector(&self.other.writes)
+    }
+
+    fn has_ended(&self) -> bool {
+        // A node's later periods continue its earlier ones, or have a record of their own.
+        let is_successor = self.other.node() == self.copy.node() && self.positions.1 > self.positions.0;
+        let member = self.copy.facts.members.get(&self.other.node().to_string());
+        let has_met = self.other.node() != self.copy.node()
+            && self.other.period.to_ms > self.restore.done_ms
+            && member.is_some_and(|member| member.seen_ms > self.restore.done_ms);
+        is_successor
+            || replaces(self.other, self.copy)
+            || has_met
+            || self.other.restores().contains(self.restore)
+            || share_beyond(&self.copy.writes, &self.other.writes, &self.restore.writes)
+    }
+}
+
+/// Whether `later` is of a node that was started without data, in the same cluster, after `earlier` had ended. Such a node can write
+/// before anybody restores it, such as a sole voter's binding.
+fn replaces(later: &Part, earlier: &Part) -> bool {
+    later.restores().is_empty()
+        && earlier.period.to_ms < later.period.from_ms
+        && (later.archive.cluster().is_some() || !later.facts.members.is_empty())
+        && !share_beyond(&later.writes, &earlier.writes, &VersionVector::new())
+}
+
+fn candidates(parts: &[Part]) -> impl Iterator<Item = (usize, &Part)> + Clone {
+    parts.iter().enumerate().filter(|(_, part)| part.is_candidate())
+}
+
+fn forks(parts: &[Part]) -> Vec<Fork<'_>> {
+    let mut forks = Vec::new();
+    for (first, copy) in candidates(parts) {
+        for restore in copy.restores() {
+            let others = candidates(parts).map(|(second, other)| Fork {
+                copy,
+                restore,
+                other,
+                positions: (first, second),
+            });
+            forks.extend(others.filter(|fork| !fork.has_ended()));
+        }
+    }
+    forks
+}
+
+/// Whether `later` began after `earlier` had ended, from data that lacks writes of it which never came back. Without records, a
+/// rollback looks like this. So does a node that was lost with its last writes.
+fn may_be_rollback(parts: &[Part], earlier: &Part, later: &Part) -> bool {
+    let began_with_data = later.spans.first().is_some_and(|first| !first.start.is_empty());
+    let came_back = |(_, part): (usize, &Part)| {
+        part.period.to_ms >= later.period.from_ms && part.writes.covers_vector(&earlier.writes)
+    };
+    earlier.restores.is_none()
+        && later.restores().is_empty()
+        && earlier.period.to_ms < later.period.from_ms
+        && began_with_data
+        && !candidates(parts).any(came_back)
+}
+
+/// Rules out the copies that nobody used, and what rollbacks have left behind.
+pub(super) fn leave_out(parts: &mut [Part]) {
+    let is_unused = |fork: &&Fork<'_>| {
+        let (copy, other) = (fork.copy.period, fork.other.period);
+        !fork.copy_has_written() && other.from_ms <= copy.to_ms && copy.to_ms < other.to_ms
+    };
+    for position in Vec::from_iter(forks(parts).iter().filter(is_unused).map(|fork| fork.positions.0)) {
+        parts[position].verdict = Some(Verdict::UnusedCopy);
+    }
+    // The newest rollback decides first, because it may have left an earlier one behind.
+    loop {
+        let is_left_out =
+            |fork: &Fork<'_>| fork.restore.is_rollback && fork.other_has_more() && !fork.ran_side_by_side();
+        let newest = forks(parts).into_iter().filter(is_left_out).max_by_key(|fork| fork.restore.done_ms);
+        let unrecorded = || {
+            let is_followed = |earlier: &Part| {
+                candidates(parts).any(|(_, later)| {
+                    later.node() == earlier.node() && may_be_rollback(parts, earlier, later)
+                })
+            };
+            candidates(parts).find(|(_, earlier)| is_followed(earlier)).map(|(position, _)| position)
+        };
+        let Some(position) = newest.map(|fork| fork.positions.1).or_else(unrecorded) else { return };
+        parts[position].verdict = Some(Verdict::RolledBack);
+    }
+}
+
+/// Why the remaining periods may not be those of one cluster.
+pub(super) fn ambiguity(parts: &[Part]) -> Option<String> {
+    let is_split = |fork: &Fork<'_>| match fork.ran_side_by_side() {
+        true => fork.copy_has_written() || fork.restore.is_rollback && fork.other_has_more(),
+        false => fork.copy_has_written() && fork.other_has_more(),
+    };
+    if let Some(Fork { copy, other, .. }) = forks(parts).into_iter().find(is_split) {
+        return Some(format!(
+            "node {} was restored and then went on apart from node {}, as a test copy does",
+            copy.node().short(),
+            other.node().short()
+        ));
+    }
+    for (_, earlier) in candidates(parts) {
+        if let Some((_, later)) = candidates(parts).find(|(_, later)| may_be_rollback(parts, earlier, later))
+        {
+            return Some(format!(
+                "node {} began without some writes of node {}, and a restore may have left them out on purpose",
+                later.node().short(),
+                earlier.node().short()
+            ));
+        }
+    }
+    (!are_connected(parts)).then(|| "the archives are of unrelated nodes".to_owned())
+}
+
+/// Whether common nodes, members or batches link the oldest period with all others, except with replacements of them all.
+fn are_connected(parts: &[Part]) -> bool {
+    let knows = |one: &Part, other: &Part| one.facts.members.contains_key(&other.node().to_string());
+    let are_linked = |one: &Part, other: &Part| {
+        one.node() == other.node()
+            || knows(one, other)
+            || knows(other, one)
+            || share_beyond(&one.writes, &other.writes, &VersionVector::new())
+    };
+    let mut rest = Vec::from_iter(candidates(parts).map(|(_, part)| part));
+    rest.sort_by_key(|part| std::cmp::Reverse(part.period.from_ms));
+    let (mut reached, mut linked) = (Vec::from_iter(rest.pop()), Vec::new());
+    while let Some(part) = reached.pop() {
+        reached.extend(rest.extract_if(.., |other| are_linked(part, other)));
+        linked.push(part);
+    }
+    // A replacement that has kept its key is linked, and so are its peers.
+    let is_old = |part: &&&Part| !linked.iter().any(|earlier| replaces(part, earlier));
+    rest.iter().all(|later| linked.iter().filter(is_old).all(|earlier| replaces(later, earlier)))
+}

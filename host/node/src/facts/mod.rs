@@ -1,0 +1,80 @@
+//! The facts of a cluster that a backup holds: where a datastore keeps them, and how they get into a backup. All functions block.
+
+mod adopt;
+mod restored;
+
+use std::path::Path;
+
+use numax_claims::SEAT_FILE;
+use numax_crdt::NodeId;
+use numax_net::{ClusterName, Credentials};
+use numax_snapshots::{CreateOptions, Facts};
+
+pub use self::adopt::{Adoption, RestoreTarget};
+pub(crate) use self::restored::Restored;
+use crate::config::NodeConfig;
+use crate::known_nodes::KnownNodes;
+
+/// The node's credentials, if an operator has given it a certificate.
+fn operator_credentials(config: &NodeConfig) -> Option<Credentials> {
+    let (files, datastore) = (config.tls_files(), &config.datastore.value);
+    let has_certificate = files.certificate.is_some() || Credentials::present(datastore);
+    has_certificate.then(|| Credentials::from_files(datastore, &files).ok()).flatten()
+}
+
+fn cluster_name(config: &NodeConfig) -> Option<ClusterName> {
+    config.cluster.value.clone().or_else(|| ClusterName::of(&config.datastore.value).ok()?)
+}
+
+fn cluster_id(credentials: &Credentials, name: Option<ClusterName>) -> String {
+    NodeId(name.unwrap_or_default().id_under(credentials.authority_id())).to_string()
+}
+
+/// The cluster that a node's certificate belongs to, if it has one by an authority of its own.
+#[must_use]
+pub fn cluster_of(config: &NodeConfig) -> Option<String> {
+    Some(cluster_id(&operator_credentials(config)?, cluster_name(config)))
+}
+
+/// The id for which releases are signed on a node without a cluster or a certificate, if a restore has brought one.
+pub(crate) fn standalone_id(datastore: &Path) -> Option<NodeId> {
+    Restored::read(datastore).ok()?.release_id?.parse().ok()
+}
+
+/// What the datastore of `node` knows about its cluster, whether it is running or stopped.
+pub(crate) fn gather(config: &NodeConfig, node: NodeId) -> Result<Facts, String> {
+    let (datastore, credentials) = (&config.datastore.value, operator_credentials(config));
+    let (restored, name) = (Restored::read(datastore)?, cluster_name(config));
+    let members = KnownNodes::load(datastore).members();
+    let voters = [
+        config.voters.value.clone(),
+        crate::claims::seated_voters(&datastore.join(SEAT_FILE)),
+        restored.voters,
+    ];
+    let voters = voters.into_iter().find(|list| !list.is_empty()).unwrap_or_default();
+    let release_id = credentials.as_ref().map(|credentials| cluster_id(credentials, name.clone()));
+    Ok(Facts {
+        name: name.map(|name| name.to_string()),
+        release_id: Some(release_id.or(restored.release_id).unwrap_or_else(|| node.to_string())),
+        revocations: numax_net::stored_revocations(datastore, credentials.as_ref())
+            .map_err(|it| it.to_string())?,
+        was_in_cluster: restored.was_in_cluster || members.len() > 1 || !voters.is_empty(),
+        members,
+        voters,
+        restores: restored.restores,
+    })
+}
+
+impl NodeConfig {
+    /// The options for a snapshot of the datastore of `node`, with the facts of its cluster.
+    ///
+    /// # Errors
+    /// A file with such facts cannot be read.
+    pub fn snapshot_options(&self, node: NodeId) -> Result<CreateOptions, numax_snapshots::SnapshotError> {
+        let facts = gather(self, node).map_err(|detail| numax_snapshots::SnapshotError::Io {
+            what: "reading the cluster's facts".to_owned(),
+            detail,
+        })?;
+        Ok(CreateOptions { engine: None, cluster: cluster_of(self), facts: Some(facts) })
+    }
+}
