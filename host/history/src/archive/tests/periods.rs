@@ -50,7 +50,7 @@ fn a_restore_starts_a_new_period_and_the_old_one_stays_readable() {
     let (first, second) = (node.write(), node.write());
     node.archive();
     node.close();
-    restore(&world.location, 1, first, &world.datastore(1), 1).unwrap();
+    world.restore(1, Some(first)).unwrap();
     world.clocks.pass(HOUR_MS);
     let node = world.start(1);
     let (restarted, third) = (world.clocks.now(), node.write());
