@@ -2,6 +2,7 @@
 
 use super::kept::Holding;
 use crate::gate::Gate;
+use crate::session::claims::FirstClaim;
 use bytes::{Bytes, BytesMut};
 use http::Request;
 use http_body::{Body, Frame, SizeHint};
@@ -134,17 +135,18 @@ impl Body for Buffered {
 }
 
 /// A guest that goes on after it has given its response. When this is dropped before the answer's end, the client has left,
-/// and the guest's run is stopped: its open turn is rolled back.
+/// and the guest's run is stopped: its open turn is rolled back. A guest that has called `claim` continues instead.
 pub(super) struct Running {
     pub(super) guest: AbortHandle,
     /// Told when the answer is over.
     pub(super) over: Arc<Notify>,
     pub(super) ended: bool,
+    pub(super) first_claim: Option<FirstClaim>,
 }
 
 impl Drop for Running {
     fn drop(&mut self) {
-        if self.ended {
+        if self.ended || self.first_claim.as_ref().and_then(FirstClaim::time).is_some() {
             self.over.notify_one();
         } else {
             self.guest.abort();

@@ -11,10 +11,12 @@ use super::old_sdks;
 use super::reply::{invite_retry, plain};
 use crate::error::RunError;
 use crate::gate::Gate;
+use crate::session::claims::FirstClaim;
 use http::header::CONTENT_LENGTH;
 use http::{Method, Request, Response, StatusCode, Uri};
 use http_body::Body;
 use http_body_util::BodyExt;
+use numax_crdt::Kind;
 use numax_http::Client;
 use numax_http::headers::{allows_body, single_content_length};
 use std::future::poll_fn;
@@ -43,6 +45,36 @@ pub(super) struct Invoker {
     tasks: TaskTracker,
 }
 
+/// A call that has not set its response. If this is dropped with the call, the client has left.
+///
+/// That cancels the call, unless it has called `claim`. A claim is not rolled back, so the writes that belong to it must follow.
+struct Attended<'a> {
+    call: Option<Call>,
+    first_claim: Option<&'a FirstClaim>,
+    invoker: &'a Invoker,
+    pool: &'a Arc<InstancePool>,
+    target: &'a Uri,
+}
+
+impl Drop for Attended<'_> {
+    fn drop(&mut self) {
+        if let Some((call, claimed)) = self.call.take().zip(self.first_claim.and_then(FirstClaim::time))
+            && tokio::runtime::Handle::try_current().is_ok()
+        {
+            let limit = self.invoker.config.timeout;
+            let left = limit.saturating_sub(claimed.elapsed());
+            let call =
+                Box::pin(async move { timeout(left, call).await.unwrap_or(Err(RunError::Late(limit))) });
+            drop(self.invoker.detach(
+                self.pool.clone(),
+                call,
+                self.target.clone(),
+                self.first_claim.cloned(),
+            ));
+        }
+    }
+}
+
 impl Invoker {
     pub(super) fn new(
         config: Arc<HttpConfig>,
@@ -62,7 +94,7 @@ impl Invoker {
     pub(super) async fn invoke(
         &self,
         pool: &Arc<InstancePool>,
-        request: Request<WasiBody>,
+        mut request: Request<WasiBody>,
         client: Client,
     ) -> Response<WasiBody> {
         let (target, is_head) = (request.uri().clone(), request.method() == Method::HEAD);
@@ -72,11 +104,19 @@ impl Invoker {
             return fail(withdrawn());
         }
         let upload = request.extensions().get().cloned();
+        let may_claim = !pool.module.grant().policy().access(Kind::CLAIMS).write.is_empty();
+        let first_claim = may_claim.then(FirstClaim::default);
+        if let Some(first_claim) = &first_claim {
+            request.extensions_mut().insert(first_claim.clone());
+        }
         let ((sender, receiver), limit) = (oneshot::channel(), self.config.timeout);
-        let mut call: Call = Box::pin(schedule(self.heavy.clone(), pool.clone(), move |pool| {
+        let call: Call = Box::pin(schedule(self.heavy.clone(), pool.clone(), move |pool| {
             pool.run(request, client, sender, limit)
         }));
-        let (head, result) = self.wait_for_head(pool, &mut call, receiver, upload).await;
+        let mut attended =
+            Attended { call: None, first_claim: first_claim.as_ref(), invoker: self, pool, target: &target };
+        let (head, result) = self.wait_for_head(pool, attended.call.insert(call), receiver, upload).await;
+        let call = attended.call.take().filter(|_| result.is_none());
         let Some(head) = head else {
             return fail(result.and_then(Result::err).unwrap_or(RunError::NoAnswer));
         };
@@ -84,7 +124,7 @@ impl Invoker {
         if let Some(Err(error)) = &result {
             failures.log(error);
         }
-        let running = result.is_none().then(|| self.detach(pool.clone(), call, target.clone()));
+        let running = call.map(|call| self.detach(pool.clone(), call, target.clone(), first_claim.clone()));
         self.release(pool, head, running, is_head, &failures).await.unwrap_or_else(fail)
     }
 
@@ -123,7 +163,13 @@ impl Invoker {
     }
 
     /// Moves a guest that continues after its response headers to a task of its own.
-    fn detach(&self, pool: Arc<InstancePool>, call: Call, target: Uri) -> Running {
+    fn detach(
+        &self,
+        pool: Arc<InstancePool>,
+        call: Call,
+        target: Uri,
+        first_claim: Option<FirstClaim>,
+    ) -> Running {
         let (limit, drain, admission) = (self.config.timeout, self.config.drain, self.admission.clone());
         let over = Arc::new(Notify::new());
         let response_ended = over.clone();
@@ -148,7 +194,7 @@ impl Invoker {
                 FailureLog { grant, target: &target }.log(&error);
             }
         });
-        Running { guest: task.abort_handle(), over, ended: false }
+        Running { guest: task.abort_handle(), over, ended: false, first_claim }
     }
 
     /// Waits at the output gate, then checks and completes the guest's response.

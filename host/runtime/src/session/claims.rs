@@ -4,6 +4,18 @@ use super::{Lost, Session, SessionError};
 use numax_claims::rows;
 use numax_crdt::Kind;
 use numax_traces::Span;
+use std::sync::{Arc, OnceLock};
+use std::time::Instant;
+
+/// When the handler of a request first called `claim`. The server shares it with the session, as an extension of the request.
+#[derive(Clone, Default)]
+pub(crate) struct FirstClaim(Arc<OnceLock<Instant>>);
+
+impl FirstClaim {
+    pub(crate) fn time(&self) -> Option<Instant> {
+        self.0.get().copied()
+    }
+}
 
 /// About what an attempt and its mark store, besides the key and the owner.
 const ROW_BYTES: usize = 192;
@@ -21,6 +33,9 @@ impl Session {
     ) -> Result<bool, SessionError> {
         rows::check(&Self::key(name)?, &owner, ttl_ms).map_err(SessionError::Invalid)?;
         let key = self.writable(Kind::CLAIMS, name, owner.len())?;
+        if let Some(FirstClaim(time)) = &self.first_claim {
+            time.get_or_init(Instant::now);
+        }
         if let Err(error) = self.commit().await {
             // This call cannot trap. The guest is stopped at its next commit point, before any output leaves.
             self.lost = Some(Lost::Commit);

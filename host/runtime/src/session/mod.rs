@@ -7,7 +7,7 @@
 
 mod accounting;
 pub(crate) mod blobs;
-mod claims;
+pub(crate) mod claims;
 mod commit;
 pub(crate) mod cron;
 pub(crate) mod failed_call;
@@ -95,6 +95,8 @@ pub struct Session {
     pub(crate) failed_call: failed_call::LastFailedCall,
     /// The client of the current request.
     pub(crate) client: Option<IpAddr>,
+    /// Set in a request of a module that may claim keys.
+    pub(crate) first_claim: Option<claims::FirstClaim>,
     /// A call has answered `unavailable`: what the guest does now is not its fault.
     was_unavailable: bool,
     lost: Option<Lost>,
@@ -144,6 +146,7 @@ impl Session {
             blobs: blobs::Blobs::default(),
             failed_call: failed_call::LastFailedCall::default(),
             client: None,
+            first_claim: None,
             was_unavailable: false,
             lost: None,
             charged: 0.into(),

@@ -7,6 +7,9 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+/// The vote for the key `held` waits for this.
+pub static RESUME: tokio::sync::Notify = tokio::sync::Notify::const_new();
+
 pub async fn claim(
     replica: &Replica,
     key: Key,
@@ -14,6 +17,9 @@ pub async fn claim(
     ttl_ms: Option<u64>,
 ) -> Result<Option<Dot>, String> {
     static RUNS: AtomicU64 = AtomicU64::new(1);
+    if key.as_bytes() == b"held" {
+        RESUME.notified().await;
+    }
     let config = Config { timeout_ms: 60_000, ..Config::alone(replica.node()) };
     let (mut protocol, started) = (Claims::new(config, RUNS.fetch_add(1, Ordering::Relaxed)), Instant::now());
     let mut events =

@@ -264,6 +264,7 @@ fn begin_request(
     offers.begin_request();
     data.outputs.is_head = request.method() == Method::HEAD;
     data.session.client = Some(client.address.ip());
+    data.session.first_claim = request.extensions().get().cloned();
     let last_failed_call = data.session.failed_call.clone();
     move |mut response: GuestResponse| {
         if let (Some(plan), Ok(response)) = (live.finish(), &mut response) {
