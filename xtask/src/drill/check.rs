@@ -53,7 +53,7 @@ impl Drill {
         Ok(values)
     }
 
-    /// The node has the cluster's name, has links with the members and nobody else, and reaches every voter.
+    /// The node has the cluster's name, reaches every voter, reports no unexpected problem, and has links with exactly the members.
     fn check_status(&mut self, node: Node) -> Result<Value> {
         let status = self.read_status(node)?;
         let is_ready = status["state"] == "ready" || self.excuses_release(&status);
@@ -65,6 +65,9 @@ impl Drill {
         let voting = BTreeSet::from_iter(voting.flat_map(str::chars));
         let wanted = &self.cluster.voters;
         ensure!(voting == *wanted, "not all of {wanted:?} vote: {} {}", status["voters"], status["troubles"]);
+
+        let problem = problems(&status).find(|problem| !self.model.expects_problem(problem));
+        ensure!(problem.is_none(), "the status has a problem: {}", problem.unwrap_or_default());
 
         let links = self.cluster.links(node)?;
         let peers = self.cluster.members.iter().filter(|peer| **peer != node);
@@ -104,9 +107,12 @@ impl Drill {
 
     /// Whether the node may ignore the newest release, and has a problem about a release in its status.
     fn excuses_release(&self, status: &Value) -> bool {
-        let mut problems = status["troubles"].as_array().into_iter().flatten();
         self.model.release_may_be_ignored
             && matches!(status["state"].as_str(), Some("ready" | "unavailable"))
-            && problems.any(|problem| problem["what"].as_str().is_some_and(|what| what.contains("release")))
+            && problems(status).any(|problem| problem.contains("release"))
     }
+}
+
+fn problems(status: &Value) -> impl Iterator<Item = &str> {
+    status["troubles"].as_array().into_iter().flatten().filter_map(|problem| problem["what"].as_str())
 }

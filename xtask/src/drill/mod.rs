@@ -85,6 +85,11 @@ pub fn run(options: &Options) -> Result<()> {
     tally.finish("drill")
 }
 
+/// The short seed of the full tier.
+pub fn short(numax: &Path, guest: &Path) -> Result<()> {
+    run_seed(numax, guest, 1, &Plan { steps: 3, operations: &[] }, TIMEOUT_SECONDS)
+}
+
 /// The steps of a seed: the given operations, or else a number of random ones and the loss of all disks.
 struct Plan<'a> {
     steps: usize,

@@ -22,6 +22,8 @@ pub struct Model {
     pub trust_changes: usize,
     /// Whether the newest release may be signed for an earlier CA or by an earlier key.
     pub release_may_be_ignored: bool,
+    /// The shell variables with the ids of the replaced release keys.
+    pub earlier_keys: Vec<String>,
     /// Whether backups of an earlier CA exist.
     pub has_earlier_ca: bool,
     /// The nodes that the present CA has revoked. Their datastores still exist.
@@ -82,6 +84,11 @@ impl Model {
         self.data.allow_loss(|write| write.settled_ms.is_none_or(|settled_ms| settled_ms > archived_ms));
         self.points.retain(|point| point.time_ms <= archived_ms);
         self.forget_releases();
+    }
+
+    /// Whether a settled node may report this problem. A backup with lost or abandoned writes is kept on purpose.
+    pub fn expects_problem(&self, problem: &str) -> bool {
+        problem.contains("is not pruned") || self.release_may_be_ignored && problem.contains("release")
     }
 
     fn forget_releases(&mut self) {

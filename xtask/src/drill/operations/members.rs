@@ -83,6 +83,7 @@ pub fn lose_disk(drill: &mut Drill) -> Result<()> {
         add_named(drill, node.name)
     } else {
         add_named(drill, node.name)?;
+        try_retire_by_name(drill, node)?;
         retire_lost(drill, node)
     }
 }
@@ -106,17 +107,21 @@ fn crash_one(drill: &mut Drill) -> Result<Node> {
     Ok(node)
 }
 
-/// Retires a node that is gone. Its name may also fit a member, which must not be taken in its place.
-pub fn retire_lost(drill: &mut Drill, lost: Node) -> Result<()> {
+/// Sometimes tries to retire a lost node by a name that a member also has. That must not take the member.
+pub fn try_retire_by_name(drill: &mut Drill, lost: Node) -> Result<()> {
     let peer = drill.pick_running()?;
     let namesake = drill.cluster.members.iter().copied().find(|node| node.name == lost.name);
-    if let Some(namesake) = namesake.filter(|_| drill.one_in(2)) {
-        let outcome =
-            drill.cluster.script.attempt(&format!("numax retire {} --json --node {peer}", lost.name))?;
-        let took_namesake = outcome.succeeded && outcome.stdout.contains(drill.cluster.id(namesake));
-        ensure!(!took_namesake, "`retire {}` took the new {namesake}, not the lost {lost}", lost.name);
-    }
-    // The command fails until the peer has found the node dead.
+    let Some(namesake) = namesake.filter(|_| drill.one_in(2)) else { return Ok(()) };
+    let outcome =
+        drill.cluster.script.attempt(&format!("numax retire {} --json --node {peer}", lost.name))?;
+    let took_namesake = outcome.succeeded && outcome.stdout.contains(drill.cluster.id(namesake));
+    ensure!(!took_namesake, "`retire {}` took the new {namesake}, not the lost {lost}", lost.name);
+    Ok(())
+}
+
+/// Retires a node that is gone, by its id. The command fails until the peer has found the node dead.
+pub fn retire_lost(drill: &mut Drill, lost: Node) -> Result<()> {
+    let peer = drill.pick_running()?;
     drill.cluster.script.wait_until(&format!("numax retire $id_{lost} --timeout 2s --node {peer}"))?;
     drill.model.retired.push(lost);
     Ok(())

@@ -23,17 +23,19 @@ pub fn create_app(drill: &mut Drill) -> Result<()> {
     drill.cluster.script.capture("key", "numax policy keygen release.key")
 }
 
-/// Publishes a release, sometimes while a node is down.
+/// Publishes a release, sometimes while a node is down. The result must count all members, and no former one.
 pub fn deploy(drill: &mut Drill) -> Result<()> {
-    if !drill.one_in(3) {
-        return publish(drill).map(drop);
+    if drill.one_in(3) {
+        let node = drill.pick_running()?;
+        drill.cluster.stop(node)?;
     }
-    let node = drill.pick_running()?;
-    drill.settle()?;
-    drill.cluster.stop(node)?;
     let report = publish(drill)?;
-    ensure!(report.contains("unreachable"), "`deploy` does not say that {node} is down:\n{report}");
-    drill.cluster.start(node)
+    let members = drill.cluster.members.len();
+    ensure!(
+        report.contains(&format!(" of {members} nodes")),
+        "`deploy` does not count {members} nodes:\n{report}"
+    );
+    drill.cluster.start_all()
 }
 
 /// Publishes a new version through any running node, and returns what the command prints.
@@ -46,19 +48,25 @@ pub fn publish(drill: &mut Drill) -> Result<String> {
     Ok(report)
 }
 
-/// Goes back to the release before the current one. That may be refused if it is from before a new CA or key.
+/// Goes back to the release before the current one.
 pub fn rollback(drill: &mut Drill) -> Result<()> {
     while drill.model.releases.len() < 2 {
         publish(drill)?;
     }
-    let (node, writer) = (drill.pick_running()?, drill.pick_running()?);
     let target = drill.model.releases[drill.model.releases.len() - 2].clone();
-    let command = format!("numax rollback app --to {} --key release.key --node {node}", target.number);
-    let outcome = drill.under_writes(writer, |drill| drill.cluster.script.attempt(&command))?;
-    if !outcome.succeeded && target.trust_changes < drill.model.trust_changes {
-        return Ok(());
+    sign_again(drill, &target)
+}
+
+/// Publishes an earlier release under a new number. One from before a new CA or key needs the flags that allow it.
+fn sign_again(drill: &mut Drill, target: &Release) -> Result<()> {
+    let (node, writer) = (drill.pick_running()?, drill.pick_running()?);
+    let mut command = format!("numax rollback app --to {} --key release.key --node {node}", target.number);
+    if target.trust_changes < drill.model.trust_changes {
+        command.extend(drill.model.earlier_keys.iter().map(|key| format!(" --signed-by ${key}")));
+        command.extend(drill.model.has_earlier_ca.then_some(" --other-cluster"));
     }
-    note_release(drill, node, &target.version, &outcome.require(&command)?)
+    let report = drill.under_writes(writer, |drill| drill.run_command(&command))?;
+    note_release(drill, node, &target.version, &report)
 }
 
 /// Tells the model about a release. `report` has a line such as `release 2 of app … is active on 3 of 3 nodes`.
@@ -77,12 +85,16 @@ fn note_release(drill: &mut Drill, node: Node, version: &str, report: &str) -> R
 
 /// Every node gets a new key in `trusted_keys`, in place of the old one.
 pub fn replace_key(drill: &mut Drill) -> Result<()> {
+    let earlier = format!("key_{}", drill.model.next_number());
+    drill.cluster.script.capture(&earlier, "echo $key")?;
+    drill.model.earlier_keys.push(earlier);
     drill.cluster.script.capture("key", "rm release.key && numax policy keygen release.key")?;
     members::restart_each(drill)?;
     after_trust_change(drill)
 }
 
-/// The operator may add a node, which cannot verify the old release, and may remember to deploy again.
+/// The operator may add a node, which cannot verify the old release. Then the operator signs that release again, deploys
+/// a new one, or forgets to.
 pub fn after_trust_change(drill: &mut Drill) -> Result<()> {
     drill.model.trust_changes += 1;
     drill.model.release_may_be_ignored = true;
@@ -91,8 +103,9 @@ pub fn after_trust_change(drill: &mut Drill) -> Result<()> {
         members::add(drill)?;
         drill.settle()?;
     }
-    if drill.one_in(2) {
-        publish(drill)?;
+    match (drill.random.up_to(2), drill.model.releases.last().cloned()) {
+        (0, _) => Ok(()),
+        (1, Some(newest)) => sign_again(drill, &newest),
+        _ => publish(drill).map(drop),
     }
-    Ok(())
 }

@@ -58,10 +58,10 @@ pub fn lose_all(drill: &mut Drill) -> Result<()> {
     } else {
         stop_all(drill)?;
     }
-    if drill.one_in(3) {
-        start_empty_replacement(drill)?;
-    }
-    rebuild(drill, "--at latest", !is_crash)
+    let empty = if drill.one_in(3) { Some(start_empty_replacement(drill)?) } else { None };
+    rebuild(drill, "--at latest", !is_crash)?;
+    drill.model.retired.extend(empty);
+    retire_if_known(drill, empty.as_slice())
 }
 
 /// Stops one member after another. Each confirms a record first, so the archives end at different writes.
@@ -89,7 +89,7 @@ fn wait_for_archive(drill: &mut Drill) -> Result<()> {
 }
 
 /// A replacement starts with the usual settings before anybody has restored. It leaves the newest archive, an empty one.
-fn start_empty_replacement(drill: &mut Drill) -> Result<()> {
+fn start_empty_replacement(drill: &mut Drill) -> Result<Node> {
     let lost = drill.cluster.members.first().copied().context("the cluster has no members")?;
     let node = drill.cluster.create(lost.name)?;
     drill.cluster.members.remove(&node);
@@ -97,8 +97,8 @@ fn start_empty_replacement(drill: &mut Drill) -> Result<()> {
     drill.cluster.wait_for_status(node, r#""state": *"(catching-up|ready)""#)?;
     drill.run_command("sleep 3")?;
     drill.cluster.stop(node)?;
-    drill.model.retired.push(node);
-    drill.run_command(&format!("rm -r {node}")).map(drop)
+    drill.run_command(&format!("rm -r {node}"))?;
+    Ok(node)
 }
 
 /// "A lost cluster" in the recovery guide. `is_current` says that the backup has the present settings of the cluster.
@@ -116,12 +116,23 @@ fn rebuild(drill: &mut Drill, source: &str, is_current: bool) -> Result<()> {
     }
     drill.cluster.start_all()?;
     drill.write_record(first)?;
-    // The backup can be older than a retirement. The operator repeats those, but the cluster may not know the nodes.
-    for node in drill.model.retired.clone() {
-        drill.cluster.script.attempt(&format!("numax retire $id_{node} --node {first}"))?;
+    if is_current {
+        lost.iter().try_for_each(|node| members::try_retire_by_name(drill, *node))?;
+    } else {
+        // The backup can be older than a retirement, so the operator repeats those.
+        retire_if_known(drill, &drill.model.retired.clone())?;
     }
     lost.into_iter().try_for_each(|node| members::retire_lost(drill, node))?;
     members::check_revoked_stay_out(drill)
+}
+
+/// Retires former nodes that the restored cluster may never have heard of.
+fn retire_if_known(drill: &mut Drill, nodes: &[Node]) -> Result<()> {
+    let peer = drill.pick_running()?;
+    for node in nodes {
+        drill.cluster.script.attempt(&format!("numax retire $id_{node} --node {peer}"))?;
+    }
+    Ok(())
 }
 
 fn source(point: &Point) -> String {
