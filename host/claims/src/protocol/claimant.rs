@@ -342,7 +342,6 @@ impl Claims {
     }
 
     pub(super) fn tick_claims(&mut self) {
-        self.note_majority();
         // Calls that time out together would otherwise leave their queue one in each tick.
         let (now, mut late) = (self.now, Vec::new());
         for queue in self.claimant.queues.values_mut() {

@@ -74,6 +74,9 @@ impl Claims {
     /// Takes an event at a time in milliseconds that never goes back, and returns what is to be done.
     pub fn step(&mut self, now: u64, event: Event) -> Vec<Effect> {
         self.now = self.now.max(now);
+        if matches!(event, Event::Timer | Event::Peers(_)) {
+            self.note_majority();
+        }
         match event {
             Event::Timer => self.tick(),
             Event::Peers(peers) => self.set_peers(peers),
@@ -170,6 +173,10 @@ impl Claims {
             Message::Beacon(beacon) => {
                 let is_new =
                     beacon.origin.node != self.config.node && self.routes.hear(self.now, peer, &beacon);
+                // An idle node that does not vote has no timer.
+                if is_new {
+                    self.note_majority();
+                }
                 if is_new && usize::from(beacon.hops) < MAX_HOPS {
                     self.flood(Beacon { hops: beacon.hops + 1, ..beacon }, Some(peer));
                 }
