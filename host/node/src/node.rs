@@ -114,7 +114,7 @@ impl Node {
             })?;
             cluster.net.discover(added.discovery());
             added_peers = Some(Arc::new(added));
-            archiver.follow_retirements(cluster.net.clone(), cluster.inspector.known_nodes().clone());
+            archiver.follow_retirements(&cluster.inspector);
             cluster.net.spawn(claims.clone().await_members(cluster.inspector.clone()));
         }
         let weak = cluster.as_ref().map(Arc::downgrade).unwrap_or_default();

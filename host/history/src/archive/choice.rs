@@ -96,14 +96,31 @@ impl Plan {
     }
 
     fn choose_all(&mut self, choice: &Choice<'_>) -> Result<(), ArchiveError> {
-        let is_own = |part: &Part| (choice.is_own_cluster)(part.archive.cluster(), &part.facts);
+        let is_own = |part: &&Part| (choice.is_own_cluster)(part.archive.cluster(), &part.facts);
+        let own = self
+            .candidates()
+            .filter(is_own)
+            .map(|it| (it.archive.cluster().map(str::to_owned), it.facts.name.clone()));
+        let own = Vec::from_iter(own);
+        // An earlier program has recorded the cluster's id, but not its name.
+        let is_own = |part: &Part| {
+            let has_name = |name: &Option<String>| part.facts.name.is_none() || part.facts.name == *name;
+            own.iter().any(|(id, name)| id.as_deref() == part.archive.cluster() && has_name(name))
+        };
         if self.candidates().any(|part| is_own(part) && !part.writes.is_empty()) {
             self.rule_out(Verdict::OtherCluster, |part| !is_own(part));
         }
-        let revocations = self.revocations.clone();
-        let is_revoked = |part: &Part| revocations.is_revoked(part.node());
         let mut admitted = VersionVector::new();
-        self.candidates().filter(|part| !is_revoked(part)).for_each(|part| admitted.merge(&part.writes));
+        self.candidates()
+            .filter(|part| !self.revocations.is_revoked(part.node()))
+            .for_each(|part| admitted.merge(&part.writes));
+        for part in self.parts.iter_mut().filter(|part| part.is_candidate()) {
+            // A peer has confirmed every write of a node that handed over, even if that peer's archive lags.
+            let fills_in = part.has_handed_over && !admitted.covers_vector(&part.writes);
+            part.is_revoked = self.revocations.is_revoked(part.node()) && !fills_in;
+        }
+        let is_revoked = |part: &Part| part.is_revoked;
+        self.candidates().filter(|part| !part.is_revoked).for_each(|part| admitted.merge(&part.writes));
         self.rule_out_later();
         self.require_coverage()?;
         self.rule_out(Verdict::Empty, |part| part.writes.is_empty());
@@ -125,7 +142,11 @@ impl Plan {
         }
         if self.candidates().next().is_none() {
             let advice = "Check the location, or name an archive to use all the same with --from NODE";
-            return Err(self.refusal("no archive has writes to restore", advice));
+            let reason = match self.parts.iter().any(|part| part.verdict == Some(Verdict::Revoked)) {
+                true => "only revoked or retired nodes have archives with writes",
+                false => "no archive has writes to restore",
+            };
+            return Err(self.refusal(reason, advice));
         }
         Ok(())
     }
@@ -155,10 +176,6 @@ impl Plan {
 
     pub(super) fn candidates(&self) -> impl Iterator<Item = &Part> {
         self.parts.iter().filter(|part| part.is_candidate())
-    }
-
-    pub(super) fn is_revoked(&self, part: &Part) -> bool {
-        self.revocations.is_revoked(part.node())
     }
 
     pub(super) fn refusal(&self, reason: &str, advice: &str) -> ArchiveError {

@@ -19,6 +19,8 @@ const MAX_BYTES: u64 = 64 << 20;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct FactsFile {
     pub cluster: Facts,
+    /// Whether the node was retired after a peer had confirmed all its batches.
+    pub has_handed_over: bool,
     /// The archives of retired nodes that this node prunes, by node.
     pub retired: BTreeMap<String, Noticed>,
 }

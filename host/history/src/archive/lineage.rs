@@ -26,7 +26,7 @@ fn share_beyond(one: &VersionVector, other: &VersionVector, base: &VersionVector
 impl Fork<'_> {
     /// Whether the other node still ran when the restored one had started.
     fn ran_side_by_side(&self) -> bool {
-        self.other.period.to_ms > self.restore.done_ms.max(self.copy.period.from_ms)
+        self.other.ended_ms > self.restore.done_ms.max(self.copy.period.from_ms)
     }
 
     fn copy_has_written(&self) -> bool {
@@ -42,7 +42,7 @@ impl Fork<'_> {
         let is_successor = self.other.node() == self.copy.node() && self.positions.1 > self.positions.0;
         let member = self.copy.facts.members.get(&self.other.node().to_string());
         let has_met = self.other.node() != self.copy.node()
-            && self.other.period.to_ms > self.restore.done_ms
+            && self.other.ended_ms > self.restore.done_ms
             && member.is_some_and(|member| member.seen_ms > self.restore.done_ms);
         is_successor
             || replaces(self.other, self.copy)
@@ -56,7 +56,7 @@ impl Fork<'_> {
 /// before anybody restores it, such as a sole voter's binding.
 fn replaces(later: &Part, earlier: &Part) -> bool {
     later.restores().is_empty()
-        && earlier.period.to_ms < later.period.from_ms
+        && earlier.ended_ms < later.period.from_ms
         && (later.archive.cluster().is_some() || !later.facts.members.is_empty())
         && !share_beyond(&later.writes, &earlier.writes, &VersionVector::new())
 }
@@ -90,7 +90,7 @@ fn may_be_rollback(parts: &[Part], earlier: &Part, later: &Part) -> bool {
     };
     earlier.restores.is_none()
         && later.restores().is_empty()
-        && earlier.period.to_ms < later.period.from_ms
+        && earlier.ended_ms < later.period.from_ms
         && began_with_data
         && !candidates(parts).any(came_back)
 }
@@ -98,8 +98,8 @@ fn may_be_rollback(parts: &[Part], earlier: &Part, later: &Part) -> bool {
 /// Rules out the copies that nobody used, and what rollbacks have left behind.
 pub(super) fn leave_out(parts: &mut [Part]) {
     let is_unused = |fork: &&Fork<'_>| {
-        let (copy, other) = (fork.copy.period, fork.other.period);
-        !fork.copy_has_written() && other.from_ms <= copy.to_ms && copy.to_ms < other.to_ms
+        let Fork { copy, other, .. } = fork;
+        !fork.copy_has_written() && (other.period.from_ms..other.ended_ms).contains(&copy.ended_ms)
     };
     for position in Vec::from_iter(forks(parts).iter().filter(is_unused).map(|fork| fork.positions.0)) {
         parts[position].verdict = Some(Verdict::UnusedCopy);

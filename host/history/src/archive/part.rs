@@ -46,7 +46,7 @@ impl Verdict {
             Self::Later => ("later", "it begins after that time"),
             Self::NotNamed => ("not-named", "--from does not name it"),
             Self::OtherCluster => ("other-cluster", "it belongs to another cluster"),
-            Self::Revoked => ("revoked", "only this revoked or retired node had some of its writes"),
+            Self::Revoked => ("revoked", "it is revoked or retired, and has writes that the others lack"),
             Self::RolledBack => ("rolled-back", "an earlier restore left some of its writes out on purpose"),
             Self::UnusedCopy => ("unused-copy", "it is of a restored copy that wrote nothing"),
         }
@@ -101,6 +101,8 @@ pub(super) struct Part {
     pub archive: Arc<Archive>,
     pub spans: Vec<Span>,
     pub period: Period,
+    /// Its end, or the start of its node's next period or restore if a wrong clock has dated the end later.
+    pub ended_ms: u64,
     pub writes: VersionVector,
     /// What the node knew at its last copy, which may be after this period.
     pub facts: Facts,
@@ -108,15 +110,20 @@ pub(super) struct Part {
     pub restores: Option<Vec<Restore>>,
     /// The snapshot from which a restore starts, if its manifest can be read.
     pub base: Option<Manifest>,
+    /// See [`FactsFile::has_handed_over`].
+    pub has_handed_over: bool,
+    /// Whether it may add only writes that other archives have too.
+    pub is_revoked: bool,
     pub verdict: Option<Verdict>,
 }
 
 impl Part {
     /// The periods of an archive. A problem with its facts is added to `notes`, because the data can be restored without them.
     pub(super) fn all_of(archive: Archive, at_ms: Option<u64>, notes: &mut Vec<String>) -> Vec<Self> {
-        let (archive, mut parts) = (Arc::new(archive), Vec::new());
+        let (archive, mut parts) = (Arc::new(archive), Vec::<Self>::new());
         let loaded = FactsFile::load(&archive.folder);
         let current = loaded.as_ref().ok().and_then(|file| Some(&file.as_ref()?.cluster));
+        let has_handed_over = matches!(&loaded, Ok(Some(file)) if file.has_handed_over);
         for run in archive.index.runs() {
             let Some(period) = Period::of(run) else { continue };
             let mut earlier = run.iter().rev().filter(|span| at_ms.is_none_or(|at_ms| span.from_ms <= at_ms));
@@ -135,7 +142,15 @@ impl Part {
             let inferred = || Facts::inferred(archive.cluster(), &archive.node().to_string(), &writes);
             let facts = current.cloned().or(recorded).unwrap_or_else(inferred);
             let (spans, base) = (run.to_vec(), base.ok().flatten().map(|base| base.manifest().clone()));
+            if let Some(before) = parts.last_mut() {
+                let restore =
+                    restores.iter().flatten().next_back().filter(|it| !before.restores().contains(it));
+                before.ended_ms = before.ended_ms.min(restore.map_or(period.from_ms, |it| it.done_ms));
+            }
             parts.push(Self {
+                ended_ms: period.to_ms,
+                has_handed_over,
+                is_revoked: false,
                 archive: archive.clone(),
                 spans,
                 period,

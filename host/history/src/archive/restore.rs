@@ -127,7 +127,7 @@ impl Plan {
             let is_admitted = self.admitted.as_ref().is_none_or(|all| all.covers_vector(past.vector()));
             let verdict = match has_all(past.vector()) {
                 true => Verdict::Covered,
-                false if self.is_revoked(&self.parts[at]) && !is_admitted => Verdict::Revoked,
+                false if self.parts[at].is_revoked && !is_admitted => Verdict::Revoked,
                 false => Verdict::Used,
             };
             self.parts[at].verdict = Some(verdict);

@@ -3,13 +3,12 @@
 mod local_start;
 mod worker;
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use numax_crdt::NodeId;
 use numax_history::archive::{Archive, ArchiveError, LastCopy, Schedule, Writer, WriterOptions};
 use numax_introspect::{HistoryFacts, HistoryGap, Trouble};
-use numax_net::NetHandle;
 use numax_snapshots::{Repository, SnapshotError};
 use numax_store_tools::names::time;
 use tokio::sync::watch;
@@ -17,7 +16,7 @@ use tokio::sync::watch;
 use crate::config::NodeConfig;
 use crate::datastore::Datastore;
 use crate::facts::{cluster_of, gather};
-use crate::known_nodes::KnownNodes;
+use crate::inspector::Inspector;
 use local_start::LocalStart;
 use worker::Worker;
 
@@ -30,7 +29,7 @@ pub struct Archiver {
     running: OnceLock<Running>,
     local_start: Arc<LocalStart>,
     /// Knows who is retired. Present once the node's cluster has started.
-    cluster: Arc<OnceLock<(NetHandle, Arc<KnownNodes>)>>,
+    cluster: Arc<OnceLock<Weak<Inspector>>>,
     /// The task that waits for the datastore.
     waiting: OnceLock<tokio::task::AbortHandle>,
 }
@@ -80,9 +79,9 @@ impl Archiver {
         Arc::new(Self { datastore, settings, running, local_start, cluster, waiting })
     }
 
-    /// Makes the archiver prune the archives of the nodes that this network knows as retired.
-    pub(crate) fn follow_retirements(&self, net: NetHandle, known: Arc<KnownNodes>) {
-        let _ = self.cluster.set((net, known));
+    /// Makes the archiver prune the archives of the nodes that are retired from this cluster.
+    pub(crate) fn follow_retirements(&self, cluster: &Arc<Inspector>) {
+        let _ = self.cluster.set(Arc::downgrade(cluster));
     }
 
     /// Opens this node's archive. Returns none if `history` is not set, or nothing is archived yet. Blocks.
@@ -106,8 +105,9 @@ impl Archiver {
                 schedule: Schedule::new(settings.period),
                 cluster: cluster_of(&config),
                 facts: Arc::new(move || gather(&config, node)),
-                is_retired: Arc::new(move |node: NodeId| {
-                    cluster.get().is_some_and(|(net, known)| known.is_gone(node, net))
+                is_retired: Arc::new(move |other: NodeId| {
+                    let cluster = cluster.get().and_then(Weak::upgrade);
+                    cluster.is_some_and(|it| it.is_retired(other) && (other != node || it.is_retiring()))
                 }),
                 uptime: Arc::new(move || began.elapsed()),
             };

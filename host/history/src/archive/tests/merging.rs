@@ -137,6 +137,47 @@ fn writes_that_only_a_revoked_node_had_are_left_out() {
 }
 
 #[test]
+fn a_node_that_handed_over_fills_in_for_archives_that_lag() {
+    let world = World::new();
+    lose_two_nodes(&world);
+    world.clocks.retire(2, 2);
+    world.start(2).close();
+    world.clocks.facts.lock().unwrap().clear();
+    world.clocks.retire(1, 2);
+    [1, 2].into_iter().for_each(|node| world.start(node).close());
+    assert_eq!(world.merged(None).unwrap(), (3, vec![Used, Used]));
+}
+
+#[test]
+fn an_archive_without_the_clusters_name_belongs_to_the_cluster_with_its_id() {
+    let world = World::new();
+    world.clocks.facts.lock().unwrap().entry(id(1)).or_default().name = Some("shop".to_owned());
+    lose_two_nodes(&world);
+    let is_own_cluster = &|_: Option<&str>, facts: &Facts| facts.name.is_some();
+    let plan = Plan::new(
+        &world.location,
+        &Choice { at_ms: None, from: &[], known: &Facts::default(), is_own_cluster },
+    );
+    carry_out(plan.unwrap(), &world.datastore(3), 3, |_| ()).unwrap();
+    assert_eq!(state(&world.datastore(3), 3).0, 3);
+}
+
+#[test]
+fn a_rollback_holds_although_a_clock_was_ahead_before_it() {
+    let world = World::new();
+    let node = world.start(1);
+    let (first, _) = (node.write(), node.write());
+    let right_ms = world.clocks.now();
+    world.clocks.jump_to(right_ms + 2 * HOUR_MS);
+    node.archive();
+    node.close();
+    world.clocks.jump_to(right_ms);
+    world.restore(1, Some(first)).unwrap();
+    world.start(1).close();
+    assert_eq!(world.merged(None).unwrap(), (1, vec![RolledBack, Used]));
+}
+
+#[test]
 fn a_damaged_archive_fails_the_restore_only_if_no_other_has_its_writes() {
     let world = World::new();
     let (one, two) = (world.start(1), world.start(2));

@@ -34,7 +34,7 @@ pub struct WriterOptions {
     pub cluster: Option<String>,
     /// Reads what the node knows about its cluster now.
     pub facts: Arc<dyn Fn() -> Result<Facts, String> + Send + Sync>,
-    /// Whether a node is retired, so that its archive is to be pruned.
+    /// Whether a node is retired, so that its archive is to be pruned. For this node: whether it has handed over its batches.
     pub is_retired: Arc<dyn Fn(NodeId) -> bool + Send + Sync>,
     /// A monotonic clock that starts at zero with the writer.
     pub uptime: Arc<dyn Fn() -> Duration + Send + Sync>,
@@ -219,8 +219,9 @@ impl Writer {
         let cluster = (self.options.facts)().map_err(ArchiveError::Datastore)?;
         let file = {
             let mut facts = lock(&self.facts);
-            session.has_stored_facts &= facts.cluster == cluster;
-            facts.cluster = cluster;
+            let has_handed_over = facts.has_handed_over || (self.options.is_retired)(self.replica.node());
+            session.has_stored_facts &= facts.cluster == cluster && facts.has_handed_over == has_handed_over;
+            (facts.cluster, facts.has_handed_over) = (cluster, has_handed_over);
             facts.clone()
         };
         if !session.has_stored_facts {
