@@ -8,8 +8,8 @@ const STATUS = { denied: 403, invalid: 400, quota: 429, unavailable: 503 };
 /** What the client is told in place of details that can name nodes, flags or lines of the policy. */
 const SHOWN = { denied: 'denied', quota: 'over quota; try again later', unavailable: 'temporarily unavailable; try again' };
 
-/** How SQLite's errors begin for a search text, a pattern, a LIMIT or a JSON text that it cannot use. */
-const BAD_VALUES = ['fts5', 'unterminated string', 'unknown special query', 'expected integer', 'LIKE or GLOB pattern too complex', 'datatype mismatch', 'malformed JSON'];
+/** How SQLite's errors begin for a search text, a pattern or a LIMIT that it cannot use. */
+const BAD_VALUES = ['fts5', 'unterminated string', 'unknown special query', 'expected integer', 'LIKE or GLOB pattern too complex', 'datatype mismatch'];
 
 const NO_COLUMN = 'no such column: ';
 

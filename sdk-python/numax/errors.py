@@ -59,9 +59,9 @@ class Unavailable(NumaxError):
 
 _BAD_VALUES = (
     "fts5", "unterminated string", "unknown special query", "expected integer",
-    "LIKE or GLOB pattern too complex", "datatype mismatch", "malformed JSON",
+    "LIKE or GLOB pattern too complex", "datatype mismatch",
 )
-"""How SQLite's errors begin for a search text, a pattern, a LIMIT or a JSON text that it cannot use."""
+"""How SQLite's errors begin for a search text, a pattern or a LIMIT that it cannot use."""
 
 
 def query_error(error: Invalid, parameters: tuple[object, ...]) -> Invalid:

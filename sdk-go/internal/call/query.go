@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// badValues is how SQLite's errors begin for a search text, a pattern, a LIMIT or a JSON text that it cannot use.
+// badValues is how SQLite's errors begin for a search text, a pattern or a LIMIT that it cannot use.
 var badValues = []string{
 	"fts5", "unterminated string", "unknown special query", "expected integer",
-	"LIKE or GLOB pattern too complex", "datatype mismatch", "malformed JSON",
+	"LIKE or GLOB pattern too complex", "datatype mismatch",
 }
 
 // QueryError wraps the ErrInvalid of a query. Its text can quote the query, so no client may see it.

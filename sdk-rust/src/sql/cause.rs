@@ -4,15 +4,14 @@ use super::Value;
 use crate::Error;
 use crate::error::{IN_QUERY, IN_QUERY_VALUE};
 
-/// How SQLite's errors begin for a search text, a pattern, a `LIMIT` or a JSON text that it cannot use.
-const BAD_VALUES: [&str; 7] = [
+/// How SQLite's errors begin for a search text, a pattern or a `LIMIT` that it cannot use.
+const BAD_VALUES: [&str; 6] = [
     "fts5",
     "unterminated string",
     "unknown special query",
     "expected integer",
     "LIKE or GLOB pattern too complex",
     "datatype mismatch",
-    "malformed JSON",
 ];
 
 pub(super) fn with_cause(error: impl Into<Error>, parameters: &[Value]) -> Error {

@@ -4,15 +4,14 @@ use super::SessionError;
 use numax_sql::Value;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// How SQLite's errors begin for a search text, a pattern, a `LIMIT` or a JSON text that it cannot use. Each SDK has this list too.
-const BAD_VALUES: [&str; 7] = [
+/// How SQLite's errors begin for a search text, a pattern or a `LIMIT` that it cannot use. Each SDK has this list too.
+const BAD_VALUES: [&str; 6] = [
     "fts5",
     "unterminated string",
     "unknown special query",
     "expected integer",
     "LIKE or GLOB pattern too complex",
     "datatype mismatch",
-    "malformed JSON",
 ];
 
 /// Why a call failed.
