@@ -54,11 +54,23 @@ pub struct Member {
 pub struct Restore {
     /// When the command ran, in Unix milliseconds.
     pub done_ms: u64,
-    /// Whether the operator chose to do without later writes, rather than asking for all that there was.
-    pub is_rollback: bool,
+    /// What the operator asked for.
+    pub intent: Intent,
     /// The batches that were restored.
     #[serde(with = "dots")]
     pub writes: VersionVector,
+}
+
+/// What a restore says about the writes that it left out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Intent {
+    /// The operator asked for all that there was.
+    Latest,
+    /// A named snapshot, or one over existing data. That seeds or repairs one node, or is a part of a cluster's rollback.
+    Snapshot,
+    /// A past time or chosen archives, so the operator does without the other writes on purpose.
+    Rollback,
 }
 
 impl Facts {
@@ -69,10 +81,10 @@ impl Facts {
         self.revocations.values().any(|list| list.contains_key(&id))
     }
 
-    /// Whether the datastore was rolled back on purpose after this time.
+    /// Whether an operator has chosen an earlier state for the datastore after this time.
     #[must_use]
     pub fn has_rollback_after(&self, ms: u64) -> bool {
-        self.restores.iter().any(|restore| restore.is_rollback && restore.done_ms >= ms)
+        self.restores.iter().any(|restore| restore.intent != Intent::Latest && restore.done_ms >= ms)
     }
 
     /// Adds the revocations of `other`.

@@ -5,7 +5,7 @@
 //! periods have been connected since then if they share a batch beyond those.
 
 use numax_crdt::VersionVector;
-use numax_snapshots::facts::Restore;
+use numax_snapshots::facts::{Intent, Restore};
 
 use super::part::{Part, Verdict};
 
@@ -35,6 +35,31 @@ impl Fork<'_> {
 
     fn other_has_more(&self) -> bool {
         !self.restore.writes.covers_vector(&self.other.writes)
+    }
+
+    /// Whether the restore has left the other's later writes out on purpose. A snapshot shows that only for its own datastore.
+    fn is_rollback(&self) -> bool {
+        let is_meant = match self.restore.intent {
+            Intent::Latest => false,
+            Intent::Snapshot => self.other.node() == self.copy.node(),
+            Intent::Rollback => true,
+        };
+        is_meant && self.other_has_more() && !self.ran_side_by_side()
+    }
+
+    /// Whether nothing tells which of the two is the cluster.
+    fn is_ambiguous(&self) -> bool {
+        if self.copy_has_written() {
+            return self.ran_side_by_side() || self.other_has_more();
+        }
+        // A member that is restored while the others stay as they are gets their writes back.
+        let was_member = self.other.facts.members.contains_key(&self.copy.node().to_string());
+        self.other_has_more()
+            && match self.restore.intent {
+                Intent::Latest => false,
+                Intent::Snapshot => !was_member && !self.ran_side_by_side(),
+                Intent::Rollback => true,
+            }
     }
 
     fn has_ended(&self) -> bool {
@@ -106,9 +131,8 @@ pub(super) fn leave_out(parts: &mut [Part]) {
     }
     // The newest rollback decides first, because it may have left an earlier one behind.
     loop {
-        let is_left_out =
-            |fork: &Fork<'_>| fork.restore.is_rollback && fork.other_has_more() && !fork.ran_side_by_side();
-        let newest = forks(parts).into_iter().filter(is_left_out).max_by_key(|fork| fork.restore.done_ms);
+        let newest =
+            forks(parts).into_iter().filter(Fork::is_rollback).max_by_key(|fork| fork.restore.done_ms);
         let unrecorded = || {
             let is_followed = |earlier: &Part| {
                 candidates(parts).any(|(_, later)| {
@@ -124,13 +148,9 @@ pub(super) fn leave_out(parts: &mut [Part]) {
 
 /// Why the remaining periods may not be those of one cluster.
 pub(super) fn ambiguity(parts: &[Part]) -> Option<String> {
-    let is_split = |fork: &Fork<'_>| match fork.ran_side_by_side() {
-        true => fork.copy_has_written() || fork.restore.is_rollback && fork.other_has_more(),
-        false => fork.copy_has_written() && fork.other_has_more(),
-    };
-    if let Some(Fork { copy, other, .. }) = forks(parts).into_iter().find(is_split) {
+    if let Some(Fork { copy, other, .. }) = forks(parts).into_iter().find(Fork::is_ambiguous) {
         return Some(format!(
-            "node {} was restored and then went on apart from node {}, as a test copy does",
+            "node {} was restored and has not met node {} since, as with a test copy or a rollback",
             copy.node().short(),
             other.node().short()
         ));

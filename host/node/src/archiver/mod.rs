@@ -191,7 +191,7 @@ impl Archiver {
                 node.short(),
                 time(to_ms)
             ),
-            next: "let the node catch up, or restore them with `numax snapshot restore --at`; delete that folder if they are \
+            next: "let the node catch up, or restore them with `numax snapshot restore --at` and `--from`; delete that folder if they are \
                    not wanted"
                 .to_owned(),
         });

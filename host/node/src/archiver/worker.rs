@@ -111,12 +111,16 @@ impl Worker {
                 self.fail(&error);
             }
             let (durable, mut last) = (self.replica.durable(), Instant::now());
+            let began = last;
             while self.pause(TICK.min(self.interval)) {
                 let is_due = match position {
                     Some(copied) => durable.borrow().position.saturating_sub(copied) >= COPY_BYTES,
                     None => last.elapsed() >= PAUSE,
                 };
-                if is_due || last.elapsed() >= self.interval {
+                // Until a restored node has archived what its peers sent back, a later restore could take it for a rollback.
+                let is_rejoining =
+                    began.elapsed() < COPY_INTERVAL && position.is_some() && self.writer.was_restored();
+                if is_due || is_rejoining || last.elapsed() >= self.interval {
                     last = Instant::now();
                     position = self.copy();
                 }

@@ -5,7 +5,10 @@ use std::path::PathBuf;
 use numax_crdt::{NodeId, VersionVector};
 use numax_net::{ClusterName, Credentials};
 use numax_replica::at_rest::now_ms;
-use numax_snapshots::{Facts, SnapshotError, facts::Restore};
+use numax_snapshots::{
+    Facts, SnapshotError,
+    facts::{Intent, Restore},
+};
 
 use super::{Restored, cluster_id, cluster_name, operator_credentials};
 use crate::config::NodeConfig;
@@ -86,7 +89,7 @@ impl RestoreTarget {
     /// Decides what the datastore takes from a backup.
     #[must_use]
     pub fn adoption(self, cluster: Option<&str>, facts: Facts) -> Adoption {
-        let is_same_cluster = self.is_same_cluster(cluster, &facts).unwrap_or(!self.other_cluster);
+        let is_same_cluster = !self.other_cluster && self.is_same_cluster(cluster, &facts) != Some(false);
         let facts = match is_same_cluster {
             true => facts,
             false => {
@@ -106,12 +109,7 @@ impl Adoption {
     ///
     /// # Errors
     /// A file cannot be written, or the datastore has another name.
-    pub fn store(
-        &self,
-        node: NodeId,
-        writes: &VersionVector,
-        is_rollback: bool,
-    ) -> Result<(), SnapshotError> {
+    pub fn store(&self, node: NodeId, writes: &VersionVector, intent: Intent) -> Result<(), SnapshotError> {
         let (datastore, facts) = (&self.datastore, &self.facts);
         let failed =
             |detail: String| SnapshotError::Io { what: "restoring the cluster's facts".to_owned(), detail };
@@ -123,7 +121,7 @@ impl Adoption {
         let writers = writes.iter().map(|(origin, _)| origin.node);
         let has_others = known.all().into_keys().chain(writers).any(|other| other != node);
         let mut restores = facts.restores.clone();
-        restores.push(Restore { done_ms: now_ms(), is_rollback, writes: writes.clone() });
+        restores.push(Restore { done_ms: now_ms(), intent, writes: writes.clone() });
         let restored = Restored {
             voters: facts.voters.clone(),
             was_in_cluster: facts.was_in_cluster,

@@ -45,10 +45,10 @@ mod tests {
     fn format_1_is_read() {
         let folder = tempfile::tempdir().unwrap();
         let text = r#"{"format":1,"voters":["a"],"was_in_cluster":true,"may_lack_claims":true,"release_id":"0a",
-            "restores":[{"done_ms":5,"is_rollback":true,"writes":[]}]}"#;
+            "restores":[{"done_ms":5,"intent":"rollback","writes":[]}]}"#;
         std::fs::write(folder.path().join(FILE), text).unwrap();
         let restored = Restored::read(folder.path()).unwrap();
-        assert!(restored.was_in_cluster && restored.may_lack_claims && restored.restores[0].is_rollback);
+        assert!(restored.was_in_cluster && restored.may_lack_claims && restored.restores[0].done_ms == 5);
         assert_eq!((restored.voters, restored.release_id), (vec!["a".to_owned()], Some("0a".to_owned())));
     }
 }

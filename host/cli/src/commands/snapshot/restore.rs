@@ -62,9 +62,7 @@ impl Outcome<'_> {
             );
         }
         if !self.adoption.is_same_cluster {
-            eprintln!(
-                "the backup is from another cluster, so its name, members and voters were not restored"
-            );
+            eprintln!("this is another cluster, so the backup's name, members and voters were not restored");
         }
         if let Some(name) = &self.adoption.name {
             eprintln!("cluster: {name}");
@@ -75,7 +73,7 @@ impl Outcome<'_> {
         self.releases().iter().for_each(|release| eprintln!("{release}"));
         let members = self.other_members();
         if !members.is_empty() {
-            eprintln!("members; once this node runs, retire each lost one with `numax retire ID`:");
+            eprintln!("members; if one is lost, start this node and run `numax retire ID`:");
             members.iter().for_each(|(name, id)| eprintln!("  {}  {}", id.short(), printable(name)));
         }
     }

@@ -5,6 +5,7 @@ use numax_history::archive::{Choice, Line, Plan, Verdict};
 use numax_history::{HistoryError, parse_time};
 use numax_node::RestoreTarget;
 use numax_replica::at_rest::now_ms;
+use numax_snapshots::facts::Intent;
 use numax_snapshots::{Facts, RestoreOptions};
 use numax_store_tools::names::time;
 use serde_json::{Value, json};
@@ -33,8 +34,8 @@ pub(super) fn run(
     // This creates a key, so it comes after the choice: a refused restore must leave nothing behind.
     let node = config.node_key().map_err(Failure::failed)?.id();
     let options = RestoreOptions { node, engine, cluster: adoption.cluster.clone(), other_cluster };
-    let store_facts =
-        |writes: &VersionVector| adoption.store(node, writes, at_ms.is_some() || !from.is_empty());
+    let intent = if at_ms.is_none() && from.is_empty() { Intent::Latest } else { Intent::Rollback };
+    let store_facts = |writes: &VersionVector| adoption.store(node, writes, intent);
     let meter = Meter::new("restoring");
     let progress = |done, total| meter.at(done, total);
     let done = plan.restore(datastore, &config.snapshot_scratch(), &options, &store_facts, &progress);

@@ -5,6 +5,7 @@ use std::path::Path;
 use numax_crdt::VersionVector;
 use numax_history::archive::Archive;
 use numax_node::RestoreTarget;
+use numax_snapshots::facts::Intent;
 use numax_snapshots::{Facts, LastCopies, Repository, RestoreOptions, Snapshot, SnapshotError, quiet};
 use serde_json::json;
 
@@ -25,8 +26,7 @@ pub(super) fn run(
         (&config.datastore.value, snapshot.manifest(), config.snapshot_scratch());
     let (recorded, target) =
         (snapshot.contents().map_err(failed)?, RestoreTarget::of(&config, other_cluster));
-    // Replacing existing data, or naming a snapshot, shows that the operator does without later writes on purpose.
-    let is_rollback = latest_of.is_none() || !target.is_new();
+    let intent = if latest_of.is_some() && target.is_new() { Intent::Latest } else { Intent::Snapshot };
     let node = config.node_key().map_err(Failure::failed)?.id();
     let writes = match &recorded {
         Some(contents) => contents.writes.clone(),
@@ -43,7 +43,7 @@ pub(super) fn run(
 
     let options = RestoreOptions { node, engine, cluster: adoption.cluster.clone(), other_cluster };
     let meter = Meter::new("copying");
-    let store_facts = |writes: &VersionVector| adoption.store(node, writes, is_rollback);
+    let store_facts = |writes: &VersionVector| adoption.store(node, writes, intent);
     let restored =
         snapshot.restore_with(datastore, &options, &store_facts, &|done, total| meter.at(done, total));
     drop(meter);

@@ -145,9 +145,9 @@ fn a_restored_sole_voter_decides_nothing_before_it_has_its_members_claims() {
     until("it votes", || claim(&site, "a2", "third", "ada"));
     assert!(!claim(&site, "a2", "second", "eve"));
 
-    ok(&site, "snapshot restore a/snapshots/latest --data independent --other-cluster");
-    let _copy = site.serve("independent", "--node-name test --voter test");
-    until("the copy votes", || claim(&site, "independent", "second", "eve"));
+    ok(&site, "snapshot restore a/snapshots/latest --data copy --other-cluster");
+    let _copy = site.serve("copy", "--node-name test --voter test");
+    until("the copy votes", || claim(&site, "copy", "second", "eve"));
 }
 
 #[test]

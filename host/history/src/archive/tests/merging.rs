@@ -87,6 +87,24 @@ fn what_a_rollback_left_out_stays_out_of_later_restores() {
 }
 
 #[test]
+fn a_snapshot_rolls_back_only_the_datastore_that_it_replaces() {
+    for (restored, count) in [(&[1][..], Some(2)), (&[1, 2], Some(1)), (&[3], None)] {
+        let world = World::new();
+        let members = BTreeMap::from([(id(1).to_string(), Default::default())]);
+        world.clocks.facts.lock().unwrap().insert(id(2), Facts { members, ..Facts::default() });
+        let shared = lose_two_nodes(&world);
+        for node in restored {
+            world.restore(*node, Some(shared)).unwrap();
+            world.clocks.facts.lock().unwrap().get_mut(&id(*node)).unwrap().restores[0].intent =
+                Intent::Snapshot;
+        }
+        let running = Vec::from_iter(restored.iter().map(|node| world.start(*node)));
+        running.iter().rev().for_each(Node::archive);
+        assert_eq!(world.merged(None).ok().map(|(count, _)| count), count, "{restored:?}");
+    }
+}
+
+#[test]
 fn an_old_node_that_returns_after_a_rollback_counts_again() {
     let world = World::new();
     world.restore(3, Some(lose_two_nodes(&world))).unwrap();

@@ -20,7 +20,11 @@ use std::{
 
 use numax_crdt::{Key, NodeId, VersionVector};
 use numax_replica::{Draft, Given, Replica, ReplicaConfig};
-use numax_snapshots::{Facts, Repository, RestoreOptions, facts::Restore, quiet};
+use numax_snapshots::{
+    Facts, Repository, RestoreOptions,
+    facts::{Intent, Restore},
+    quiet,
+};
 
 use super::{
     Archive, ArchiveError, Choice, Period, Plan, RestoredAt, Schedule, Verdict, Writer, WriterOptions,
@@ -245,7 +249,7 @@ impl World {
             let mut facts = facts.clone();
             facts.restores.push(Restore {
                 done_ms: self.clocks.now(),
-                is_rollback: at_ms.is_some(),
+                intent: if at_ms.is_some() { Intent::Rollback } else { Intent::Latest },
                 writes: writes.clone(),
             });
             self.clocks.facts.lock().unwrap().insert(id(node), facts);

@@ -116,6 +116,12 @@ impl Writer {
         last.is_some_and(|span| !span.is_cut)
     }
 
+    /// Whether the datastore has ever been restored, as of the last step.
+    #[must_use]
+    pub fn was_restored(&self) -> bool {
+        !lock(&self.facts).cluster.restores.is_empty()
+    }
+
     /// Whether the archive needed a snapshot after the last step.
     #[must_use]
     pub fn is_snapshot_due(&self) -> bool {
