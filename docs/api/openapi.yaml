@@ -2535,7 +2535,10 @@ components:
           default:
             denials: 0
             errors: 0
+            handler_calls: 0
+            handler_failures: 0
             responses: 0
+            timers: 0
         trouble:
           type:
           - string

@@ -114,8 +114,10 @@ fn families_have_one_name() {
     {
         read_below(&root.join(place), &mut files);
     }
-    // This page lists older functions beside what replaces them.
-    files.retain(|(path, _)| !path.ends_with("guides/legacy.md"));
+    // This page lists older functions beside what replaces them, and the test nodes accept a policy's older keys.
+    files.retain(|(path, _)| {
+        !path.ends_with("guides/legacy.md") && path.file_stem().is_none_or(|it| it != "grants")
+    });
     assert!(files.len() > 50);
     let wrong =
         files.iter().filter_map(|(path, text)| Some((path, OLD.iter().find(|old| text.contains(**old))?)));

@@ -148,7 +148,9 @@ fn reads_at_a_thousand_moments_equal_the_model_across_trimming_and_a_state_trans
     cluster.write_on_both(100);
     assert_eq!(cluster.read(trimmed..moment(), 200), 0);
 
-    // Nobody can know when the batches of a transfer were written, so the gap starts after the last batch before it.
+    // Nobody can know when the batches of a transfer were written, so the gap starts after the peer's last batch before it.
+    cluster.write(1);
+    cluster.nodes[0].pull(&cluster.nodes[1]);
     let left = cluster.model.values().flatten().map(|(ms, ..)| ms + 1).max().unwrap();
     cluster.writer.catch_up().unwrap();
     (0..30).for_each(|_| cluster.write(1));

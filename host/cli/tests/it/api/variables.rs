@@ -71,7 +71,7 @@ fn files_are_read_as_people_save_them() {
     }
     let text = "\u{feff}D=\"two\" # note\r\nE=hunter2 # note\r\n";
     site.write("vars", Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes)));
-    let mut node = serve(&site, "--secrets-dir s --env-file vars", &[]);
+    let mut node = serve(&site, "--secrets-dir s --env-file vars", &[("NX_API_TOKEN", TOKEN)]);
     report(&node, "shop", "running");
     assert_eq!(environment(&node.listener("http"), "shop"), "A=marked B=hunter2  C= D=two E=hunter2 # note");
     for warning in ["s/B ends with spaces", "s/C is empty", "vars: the value of E contains ` #`"] {
