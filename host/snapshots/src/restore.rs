@@ -83,6 +83,8 @@ impl Snapshot {
         let manifest = &self.manifest;
         manifest.check_schema()?;
         options.check_cluster(manifest.cluster.as_deref())?;
+        // The facts are not copied with the engine's files, so they are verified here.
+        self.contents()?;
         let engine = match options.engine {
             Some(engine) => engine,
             None => engine_of(datastore)?.map_or_else(|| manifest.engine(), Ok)?,

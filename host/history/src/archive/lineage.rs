@@ -124,7 +124,9 @@ fn may_be_rollback(parts: &[Part], earlier: &Part, later: &Part) -> bool {
 pub(super) fn leave_out(parts: &mut [Part]) {
     let is_unused = |fork: &&Fork<'_>| {
         let Fork { copy, other, .. } = fork;
-        !fork.copy_has_written() && (other.period.from_ms..other.ended_ms).contains(&copy.ended_ms)
+        !fork.copy_has_written()
+            && fork.other_has_more()
+            && (other.period.from_ms..other.ended_ms).contains(&copy.ended_ms)
     };
     for position in Vec::from_iter(forks(parts).iter().filter(is_unused).map(|fork| fork.positions.0)) {
         parts[position].verdict = Some(Verdict::UnusedCopy);

@@ -126,7 +126,10 @@ fn a_copy_beside_the_cluster_is_skipped_until_it_writes_and_then_refused() {
         world.restore(2, at_past_time.then_some(first)).unwrap();
         let copy = world.start(2);
         node.archive();
-        assert_eq!(world.merged(None).unwrap(), (2, vec![Used, UnusedCopy]));
+        assert_eq!(
+            world.merged(None).unwrap(),
+            (2, vec![Used, if at_past_time { UnusedCopy } else { Covered }])
+        );
         copy.write();
         copy.archive();
         let error = refusal(&world, None);
