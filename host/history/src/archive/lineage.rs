@@ -16,6 +16,8 @@ struct Fork<'a> {
     other: &'a Part,
     /// The positions of `copy` and `other`.
     positions: (usize, usize),
+    /// Whether any node with later batches still ran when the restored one had started.
+    has_cluster_gone_on: bool,
 }
 
 /// Whether both have a batch that `base` lacks.
@@ -57,7 +59,7 @@ impl Fork<'_> {
         self.other_has_more()
             && match self.restore.intent {
                 Intent::Latest => false,
-                Intent::Snapshot => !was_member && !self.ran_side_by_side(),
+                Intent::Snapshot => !was_member && !self.has_cluster_gone_on,
                 Intent::Rollback => true,
             }
     }
@@ -94,10 +96,14 @@ fn forks(parts: &[Part]) -> Vec<Fork<'_>> {
     let mut forks = Vec::new();
     for (first, copy) in candidates(parts) {
         for restore in copy.restores() {
+            let start_ms = restore.done_ms.max(copy.period.from_ms);
+            let has_cluster_gone_on = candidates(parts)
+                .any(|(_, part)| part.ended_ms > start_ms && !restore.writes.covers_vector(&part.writes));
             let others = candidates(parts).map(|(second, other)| Fork {
                 copy,
                 restore,
                 other,
+                has_cluster_gone_on,
                 positions: (first, second),
             });
             forks.extend(others.filter(|fork| !fork.has_ended()));

@@ -105,6 +105,22 @@ fn a_snapshot_rolls_back_only_the_datastore_that_it_replaces() {
 }
 
 #[test]
+fn a_node_that_was_seeded_into_a_running_cluster_is_no_rollback() {
+    let world = World::new();
+    let shared = lose_two_nodes(&world);
+    let running = world.start(1);
+    world.restore(3, Some(shared)).unwrap();
+    let seen = numax_snapshots::facts::Member { seen_ms: u64::MAX, ..Default::default() };
+    world.clocks.facts.lock().unwrap().entry(id(3)).and_modify(|facts| {
+        facts.restores[0].intent = Intent::Snapshot;
+        facts.members.insert(id(1).to_string(), seen);
+    });
+    let _seeded = world.start(3);
+    running.archive();
+    assert_eq!(world.merged(None).unwrap().0, 3);
+}
+
+#[test]
 fn an_old_node_that_returns_after_a_rollback_counts_again() {
     let world = World::new();
     world.restore(3, Some(lose_two_nodes(&world))).unwrap();
