@@ -10,6 +10,7 @@ use numax_store_tools::names::{dot, parse_dot};
 use tokio::time::{sleep, timeout};
 
 use crate::calls::Request;
+use crate::known_nodes::Entry;
 use crate::report::Report;
 use crate::{Inspector, REPORT_TIMEOUT, UNKNOWN_REQUEST};
 
@@ -31,9 +32,11 @@ impl Inspector {
     }
 
     /// Like [`catch_up_with_all`](Self::catch_up_with_all), but asks all nodes at once. Returns the name of each node that failed,
-    /// and the reason.
+    /// and the reason. It leaves out finished commands, whose batches their peers have.
     pub async fn catch_up_with_reachable(&self) -> Vec<(String, String)> {
-        let attempts = self.other_nodes().into_iter().map(|(node, addresses)| async move {
+        let (mut nodes, known) = (self.other_nodes(), self.node.known_nodes.all());
+        nodes.retain(|node, _| known.get(node).is_none_or(Entry::serves));
+        let attempts = nodes.into_iter().map(|(node, addresses)| async move {
             let result = match self.catch_up_with(node, &addresses).await {
                 Err(reason) if reason == UNKNOWN_REQUEST => self.catch_up_by_counts(node).await,
                 result => result,

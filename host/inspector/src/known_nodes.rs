@@ -93,10 +93,11 @@ impl KnownNodes {
         self.nodes.lock().clone()
     }
 
-    /// The nodes as a backup holds them.
+    /// The nodes as a backup holds them. Finished commands are left out, because a restored node waits for every member of its backup.
     pub fn members(&self) -> BTreeMap<String, Member> {
         let member = |Entry { name, addresses, seen_ms, .. }| Member { name, addresses, seen_ms };
-        self.all().into_iter().map(|(id, entry)| (id.to_string(), member(entry))).collect()
+        let serving = self.all().into_iter().filter(|(_, entry)| entry.serves());
+        serving.map(|(id, entry)| (id.to_string(), member(entry))).collect()
     }
 
     /// Adds the members of a backup that are not known yet, and writes the file. Blocks.
@@ -105,7 +106,7 @@ impl KnownNodes {
             if let Ok(id) = id.parse() {
                 // Another machine's clock may be ahead, and this node has not met the member since the restore.
                 let seen_ms = seen_ms.min(self.loaded_ms);
-                self.nodes.lock().entry(id).or_insert(Entry { name, addresses, seen_ms, is_present: false });
+                self.nodes.lock().entry(id).or_insert(Entry { name, addresses, seen_ms, is_present: true });
             }
         }
         if members.is_empty() { Ok(()) } else { state_file::write(&self.file, &self.stored()) }
@@ -197,6 +198,19 @@ mod tests {
             [serves(&[], false), serves(&["10.0.0.3:9000".to_owned()], true), serves(&[], true)],
             [true, true, false]
         );
+    }
+
+    #[test]
+    fn every_member_of_a_backup_serves_and_a_finished_command_is_none() {
+        let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let [source, restored] = folders.each_ref().map(|folder| KnownNodes::load(folder.path()));
+        // A node records itself without addresses.
+        let (itself, command) = (NodeId([1; 32]), NodeId([2; 32]));
+        source.note(itself, "a", &[], false);
+        source.note(command, "job", &[], true);
+        restored.add_former(&source.members()).unwrap();
+        let serving = Vec::from_iter(restored.all().into_iter().map(|(id, entry)| (id, entry.serves())));
+        assert_eq!(serving, [(itself, true)]);
     }
 
     #[test]

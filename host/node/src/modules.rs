@@ -143,7 +143,8 @@ impl Host for Node {
             name: if name.is_empty() { id.short() } else { name },
             revoked: net.is_revoked(id) || known.is_gone(id, net),
         };
-        known.all().into_iter().map(|(id, entry)| member(id, entry.name)).collect()
+        let members = known.all().into_iter().filter(|(_, entry)| entry.serves());
+        members.map(|(id, entry)| member(id, entry.name)).collect()
     }
 
     fn rates_of(&self, module: &str) -> (f64, f64) {

@@ -16,7 +16,7 @@ use crate::identity::restored::Restored;
 pub(crate) fn gather(config: &NodeConfig, node: NodeId) -> Result<Facts, String> {
     let (datastore, credentials) = (&config.datastore.value, operator_credentials(config));
     let (restored, name) = (Restored::read(datastore)?, cluster_name(config));
-    let members = KnownNodes::load(datastore).members();
+    let known = KnownNodes::load(datastore);
     let voters = [
         config.voters.value.clone(),
         crate::claims::seated_voters(&datastore.join(SEAT_FILE)),
@@ -29,8 +29,8 @@ pub(crate) fn gather(config: &NodeConfig, node: NodeId) -> Result<Facts, String>
         release_id: Some(release_id.or(restored.release_id).unwrap_or_else(|| node.to_string())),
         revocations: numax_net::stored_revocations(datastore, credentials.as_ref())
             .map_err(|it| it.to_string())?,
-        was_in_cluster: restored.was_in_cluster || members.len() > 1 || !voters.is_empty(),
-        members,
+        was_in_cluster: restored.was_in_cluster || known.all().len() > 1 || !voters.is_empty(),
+        members: known.members(),
         voters,
         restores: restored.restores,
     })

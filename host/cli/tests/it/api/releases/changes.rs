@@ -89,6 +89,22 @@ fn a_node_without_keys_is_named_and_a_removal_clears_its_problem() {
 }
 
 #[test]
+fn a_finished_command_holds_up_neither_a_deployment_nor_an_undo() {
+    let site = site();
+    let a = start(&site, "a", None, "");
+    let peer = a.listener("cluster");
+    site.numax(&format!("run --data c --peer {peer} --print-gcounter k --settle-for 1s")).expect(0, &[]);
+    until("the command has left", || a.get("peers")[0]["state"] == "left");
+    let summary = deploy(&site, DEPLOY, "1");
+    assert!(summary.contains("on 1 of 1 node") && !summary.contains("unreachable"), "{summary}");
+
+    let from = numax_store_tools::names::time(numax_introspect::format::now_ms());
+    site.numax("set shop:stock 5 --family pn-counters --data a").expect(0, &[]);
+    let undone = site.numax(&format!("undo --from {from} --prefix shop: --yes --data a")).expect(0, &[]);
+    assert!(undone.out.contains("restored 1 entry"), "{}", undone.out);
+}
+
+#[test]
 fn a_member_counts_until_it_is_retired_even_if_it_was_down_at_the_start() {
     let site = site();
     let [a, b] = pair(&site);
