@@ -1,37 +1,41 @@
-// The article list of examples/conduit on Node.js: the same Hono middleware, tables, queries and JSON, with better-sqlite3.
+// Two routes of examples/conduit on Node.js: the same Hono middleware, tables, queries and JSON, with better-sqlite3.
 //
-// `node conduit.js PORT ROWS` serves `GET /api/articles`. ROWS is a JSON file with the rows of each table.
+// `node conduit.js PORT ROWS` serves the article list, and takes comments. ROWS is a JSON file with the rows of each table.
 
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { Hono } from 'hono';
 import { cors } from 'hono/cors';
+import { verify } from 'hono/jwt';
 
-/** @typedef {{ run(...values: unknown[]): void, all(...values: unknown[]): unknown[], get(): unknown }} Statement */
+/** @typedef {{ run(...values: unknown[]): void, all(...values: unknown[]): unknown[], get(...values: unknown[]): unknown }} Statement */
 /** @typedef {{ exec(sql: string): void, prepare(sql: string): Statement }} Connection */
 /** @typedef {{ username: string, bio: string | null, image: string | null, following: number, tags: string, favorited: number }} Row */
 
 const require = createRequire(import.meta.url);
 /** @type {new (file: string) => Connection} */
 const Database = require('better-sqlite3');
-/** @type {{ serve(options: { fetch: Hono['fetch'], hostname: string, port: number }): void }} */
+/** @type {{ serve(options: { fetch: unknown, hostname: string, port: number }): void }} */
 const adapter = require('@hono/node-server');
 
 const [port, rowsFile] = process.argv.slice(2);
 const database = new Database('conduit.db');
 
-// The tables that a node derives from the app's policy, as far as the list reads them.
+// The tables that a node derives from the app's policy, as far as these routes use them.
 database.exec(`
   PRAGMA journal_mode = WAL;
+  PRAGMA synchronous = FULL;
   CREATE TABLE users (id TEXT NOT NULL PRIMARY KEY, username TEXT, email TEXT, bio TEXT, image TEXT);
   CREATE TABLE articles (
     id TEXT NOT NULL PRIMARY KEY, slug TEXT, title TEXT, description TEXT, body TEXT, tags TEXT, author TEXT, created TEXT, updated TEXT
   );
+  CREATE INDEX articles_slug ON articles (slug);
   CREATE INDEX articles_created ON articles (created);
   CREATE INDEX articles_author ON articles (author, created);
   CREATE TABLE follows (id TEXT NOT NULL, element TEXT NOT NULL, PRIMARY KEY (id, element)) WITHOUT ROWID;
   CREATE TABLE favorites (id TEXT NOT NULL, element TEXT NOT NULL, PRIMARY KEY (id, element)) WITHOUT ROWID;
   CREATE INDEX favorites_element ON favorites (element);
+  CREATE TABLE comments (id TEXT NOT NULL, field TEXT NOT NULL, author TEXT, body TEXT, created TEXT, request TEXT, PRIMARY KEY (id, field));
   BEGIN;
 `);
 /** @type {Record<string, Record<string, string>[]>} */
@@ -51,6 +55,12 @@ const page = database.prepare(`
     (SELECT count(*) FROM favorites f WHERE f.id = a.id) AS favoritesCount
   FROM articles a JOIN users u ON u.id = a.author WHERE true ORDER BY a.created DESC LIMIT @limit OFFSET @offset`);
 const total = database.prepare('SELECT count(a.author) AS articlesCount FROM articles a WHERE true');
+const bySlug = database.prepare('SELECT id, slug, title, author FROM articles WHERE slug = ? AND author NOT NULL');
+const addComment = database.prepare('INSERT INTO comments VALUES (@article, @comment, @viewer, @body, @created, NULL)');
+const oneComment = database.prepare(`
+  SELECT CAST(c.field AS INTEGER) AS id, c.body, c.created, u.username, nullif(u.bio, '') AS bio, nullif(u.image, '') AS image,
+    EXISTS (SELECT 1 FROM follows f WHERE f.id = @viewer AND f.element = u.id) AS following
+  FROM comments c JOIN users u ON u.id = c.author WHERE c.id = @article AND c.field = @comment`);
 
 /** @param {string[]} tags */
 const alphabetical = (tags) => tags.sort((a, b) => (a.toLowerCase() < b.toLowerCase() ? -1 : 1));
@@ -63,13 +73,31 @@ function toArticle({ username, bio, image, following, tags, favorited, ...rest }
   return { ...rest, tagList: alphabetical(JSON.parse(tags)), favorited: favorited === 1, author: { username, bio, image, following: following === 1 } };
 }
 
-const app = new Hono().basePath('/api').use(cors());
+/** @type {Hono<{ Variables: { viewer: string } }>} */
+const root = new Hono();
+const app = root.basePath('/api').use(cors(), async (c, next) => {
+  const token = c.req.header('authorization')?.replace(/^(Token|Bearer) /i, '');
+  const payload = token ? await verify(token, process.env.JWT_SECRET ?? '', 'HS256').catch(() => undefined) : { sub: '' };
+  if (typeof payload?.sub !== 'string') return c.json({ errors: { token: ['is invalid'] } }, 401);
+  c.set('viewer', payload.sub);
+  return next();
+});
 
 app.get('/articles', (c) => {
   const [limit, offset] = [Math.min(Number(c.req.query('limit') ?? 20), 100), Number(c.req.query('offset') ?? 0)];
-  const rows = /** @type {Row[]} */ (page.all({ viewer: '', limit, offset }));
+  const rows = /** @type {Row[]} */ (page.all({ viewer: c.var.viewer, limit, offset }));
   const { articlesCount } = /** @type {{ articlesCount: number }} */ (total.get());
   return c.json({ articles: rows.map(toArticle), articlesCount });
+});
+
+app.post('/articles/:slug/comments', async (c) => {
+  const found = /** @type {{ id: string } | undefined} */ (bySlug.get(c.req.param('slug')));
+  const { body } = (await c.req.json()).comment;
+  if (!c.var.viewer || !found || typeof body !== 'string' || !body.trim() || body.length > 2000) return c.body(null, 422);
+  const names = { viewer: c.var.viewer, article: found.id, comment: String(crypto.getRandomValues(new BigUint64Array(1))[0] >> 12n) };
+  addComment.run({ ...names, body, created: new Date().toISOString() });
+  const { id, created, username, bio, image, following } = /** @type {Row & { id: number, created: string }} */ (oneComment.get(names));
+  return c.json({ comment: { id, body, createdAt: created, updatedAt: created, author: { username, bio, image, following: following === 1 } } }, 201);
 });
 
 adapter.serve({ fetch: app.fetch, hostname: '127.0.0.1', port: Number(port) });

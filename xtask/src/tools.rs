@@ -59,19 +59,23 @@ pub fn on_path(program: &str) -> Option<PathBuf> {
 
 /// Python, with the packages of `xtask/validators.txt`.
 pub fn python() -> Result<Command> {
-    const REQUIREMENTS: &str = "xtask/validators.txt";
+    python_with("xtask/validators.txt")
+}
+
+/// Python, with the packages of a requirements file in the checkout.
+pub fn python_with(requirements: &str) -> Result<Command> {
     ensure!(on_path("python3").is_some(), Unavailable("install python3".into()));
     let version = shell::output(shell::program("python3").arg("--version"))?;
-    let pins = fs::read(shell::root().join(REQUIREMENTS))?;
+    let pins = fs::read(shell::root().join(requirements))?;
     let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one((version, pins));
     let tools = shell::target_dir().join("tools");
-    let folder = tools.join(format!("validators-{hash:x}"));
+    let folder = tools.join(format!("python-{hash:x}"));
     if !folder.is_dir() {
         fs::create_dir_all(&tools)?;
         let staged = tempfile::tempdir_in(&tools)?;
         let mut pip = shell::program("python3");
         pip.args(["-m", "pip", "install", "--quiet", "--no-deps", "--no-compile", "--only-binary=:all:"]);
-        pip.args(["--disable-pip-version-check", "--requirement", REQUIREMENTS, "--target"]);
+        pip.args(["--disable-pip-version-check", "--requirement", requirements, "--target"]);
         shell::run(pip.arg(staged.path()).env("PIP_ROOT_USER_ACTION", "ignore"))?;
         fs::rename(&staged, &folder)?;
     }

@@ -12,5 +12,5 @@ mod process;
 mod server;
 
 pub use address::{free_address, reserve_address};
-pub use process::{Process, log_tail, memory};
+pub use process::{Process, cpu_micros, log_tail, memory};
 pub use server::{Server, node_command, wrapped_node_command};

@@ -14,22 +14,39 @@ pub const CONNECTIONS: usize = 32;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
+/// What a load sends.
+pub struct Requests<'a> {
+    /// The text of the next request.
+    pub next: &'a dyn Fn() -> String,
+    /// Whether each request gets a new connection.
+    pub reconnects: bool,
+}
+
+/// The text of a request. `line` is like `GET /`, and each of the `headers` ends with CRLF.
+#[must_use]
+pub fn request(line: &str, headers: &str, body: &str) -> String {
+    let length = if body.is_empty() { String::new() } else { format!("content-length: {}\r\n", body.len()) };
+    format!("{line} HTTP/1.1\r\nhost: bench\r\n{headers}{length}\r\n{body}")
+}
+
 /// Repeats a request such as `GET /` to each server for some time, and returns the number of responses.
 ///
-/// A response with any status but 200, or with an empty body, is an error.
-pub fn run(servers: &[SocketAddr], request: &str, time: Duration) -> Result<u64> {
-    let (head, end) = (format!("{request} HTTP/1.1\r\nhost: bench\r\n\r\n"), Instant::now() + time);
+/// A response with any status but 200 or 201, or with an empty body, is an error.
+pub fn run(servers: &[SocketAddr], line: &str, time: Duration) -> Result<u64> {
+    let text = request(line, "", "");
+    run_each(servers, &Requests { next: &|| text.clone(), reconnects: false }, time)
+}
+
+/// Like [`run`], for any requests.
+pub fn run_each(servers: &[SocketAddr], requests: &Requests, time: Duration) -> Result<u64> {
+    let (request, end) = ((requests.next)(), Instant::now() + time);
+    let request = request.lines().next().unwrap_or_default();
     let (mut poll, mut events) = (Poll::new()?, Events::with_capacity(servers.len() * CONNECTIONS));
     let mut connections = Vec::new();
     for (index, address) in servers.iter().flat_map(|address| [address; CONNECTIONS]).enumerate() {
-        let stream =
-            std::net::TcpStream::connect(address).with_context(|| format!("cannot connect to {address}"))?;
-        stream.set_nodelay(true)?;
-        stream.set_nonblocking(true)?;
-        let mut stream = TcpStream::from_std(stream);
-        poll.registry().register(&mut stream, Token(index), Interest::READABLE)?;
-        stream.write_all(head.as_bytes())?;
-        connections.push(Connection { stream, received: Vec::new() });
+        let mut connection = Connection::open(*address, &poll, Token(index))?;
+        connection.stream.write_all((requests.next)().as_bytes())?;
+        connections.push(connection);
     }
     let (mut count, mut in_flight) = (0, connections.len());
     while in_flight > 0 {
@@ -45,7 +62,10 @@ pub fn run(servers: &[SocketAddr], request: &str, time: Duration) -> Result<u64>
             }
             count += 1;
             if Instant::now() < end {
-                connection.stream.write_all(head.as_bytes())?;
+                if requests.reconnects {
+                    *connection = Connection::open(connection.address, &poll, event.token())?;
+                }
+                connection.stream.write_all((requests.next)().as_bytes())?;
             } else {
                 poll.registry().deregister(&mut connection.stream)?;
                 in_flight -= 1;
@@ -56,11 +76,22 @@ pub fn run(servers: &[SocketAddr], request: &str, time: Duration) -> Result<u64>
 }
 
 struct Connection {
+    address: SocketAddr,
     stream: TcpStream,
     received: Vec<u8>,
 }
 
 impl Connection {
+    fn open(address: SocketAddr, poll: &Poll, token: Token) -> Result<Self> {
+        let stream =
+            std::net::TcpStream::connect(address).with_context(|| format!("cannot connect to {address}"))?;
+        stream.set_nodelay(true)?;
+        stream.set_nonblocking(true)?;
+        let mut stream = TcpStream::from_std(stream);
+        poll.registry().register(&mut stream, token, Interest::READABLE)?;
+        Ok(Self { address, stream, received: Vec::new() })
+    }
+
     /// Reads what has arrived. Returns whether that completes a response.
     fn receive(&mut self) -> Result<bool> {
         let mut buffer = [0; 16 << 10];
@@ -79,9 +110,14 @@ impl Connection {
 }
 
 /// Whether this is a whole response. The apps send one line of ASCII, so no body contains what looks like the last chunk.
+/// A live connection counts once its client is up to date.
 fn is_complete(response: &str) -> Result<bool> {
     let Some((head, body)) = response.split_once("\r\n\r\n") else { return Ok(false) };
-    ensure!(head.starts_with("HTTP/1.1 200"), "the server responded with {head:?}");
+    let is_success = head.starts_with("HTTP/1.1 200") || head.starts_with("HTTP/1.1 201");
+    ensure!(is_success, "the server responded with {head:?}");
+    if head.contains("text/event-stream") {
+        return Ok(body.contains(r#"{"ready":true"#));
+    }
     let mut headers = head.lines().filter_map(|line| line.split_once(':'));
     let length = headers.find(|(name, _)| name.eq_ignore_ascii_case("content-length"));
     let length = length.map(|(_, length)| length.trim().parse::<usize>()).transpose()?;

@@ -1,4 +1,4 @@
-//! The article list of `examples/conduit`, beside the server of `bench/node`.
+//! The article list and the comments of `examples/conduit`, beside the server of `bench/node`.
 
 use super::rounds::Plan;
 use super::server::{self, App};
@@ -6,13 +6,15 @@ use super::table;
 use crate::setup::{self, Language};
 use crate::{shell, skips};
 use anyhow::{Context, Result, ensure};
-use numax_harness::load;
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
+use numax_harness::load::{self, Requests};
 use serde_json::{Value, json};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-/// The 20 newest articles, for a visitor who is not signed in.
+const SECRET: &str = "benchmark";
+/// The 20 newest articles.
 const LIST: &str = "/api/articles";
 const USERS: usize = 20;
 const ARTICLES: usize = 500;
@@ -26,25 +28,50 @@ pub fn run(numax: &Path, plan: &Plan) -> Result<()> {
     let wasm = setup::component(numax, "examples/conduit")?;
     let node = App::start("numax, reused", LIST, |home, address| {
         let mut node = server::numax(numax, &wasm, home, address);
-        node.args(["--env", "JWT_SECRET=benchmark"]);
+        node.args(["--env", &format!("JWT_SECRET={SECRET}")]);
         Ok(node)
     })?;
-    let rows = fill(&node).context("cannot fill conduit with data")?;
+    let (rows, token) = fill(&node).context("cannot fill conduit with data")?;
     let apps = [reference(&rows).context("Node.js")?, node];
+    let authorization = format!("Token {token}");
     // The last page is short, and shows that the oldest articles are the same too.
-    for path in [LIST, &format!("{LIST}?limit=100&offset={}", ARTICLES - 50)] {
-        let get = |app: &App| ureq::get(app.url(path)).call()?.body_mut().read_to_string();
+    let last_page = format!("{LIST}?limit=100&offset={}", ARTICLES - 50);
+    for (path, authorization) in [(LIST, ""), (LIST, &authorization), (&last_page, "")] {
+        let get = |app: &App| {
+            ureq::get(app.url(path))
+                .header("authorization", authorization)
+                .call()?
+                .body_mut()
+                .read_to_string()
+        };
         let (expected, got) = (get(&apps[0])?, get(&apps[1])?);
         ensure!(got == expected, "the responses to {path} differ\nNode.js: {expected}\nnumax:   {got}");
     }
-    let lists = plan.measure(&apps, &format!("GET {LIST}"))?;
+    let signed_in = |line: &str, body: &str| {
+        let request = load::request(line, &format!("authorization: {authorization}\r\n"), body);
+        plan.measure_each(&apps, &Requests { next: &|| request.clone(), reconnects: false })
+    };
+    let (lists, own_lists) =
+        (plan.measure(&apps, &format!("GET {LIST}"))?, signed_in(&format!("GET {LIST}"), "")?);
+    let slug = rows["articles"][0]["slug"].as_str().unwrap_or_default();
+    let comments =
+        signed_in(&format!("POST {LIST}/{slug}/comments"), r#"{"comment":{"body":"A fine cup."}}"#)?;
+    let names = apps.each_ref().map(|app| app.name.as_str());
     println!("conduit: {} connections; a list has 20 of {ARTICLES} articles\n", load::CONNECTIONS);
-    println!("{}", table::render(&apps.each_ref().map(|app| app.name.as_str()), &[("list", &lists)]));
+    println!("{}", table::render(&names, &[("list", &lists), ("signed", &own_lists)]));
+    println!("{}", table::render(&names, &[("comment", &comments)]));
     Ok(())
 }
 
-/// Adds users, articles and favorites through the app's API. Returns the same data as rows for the reference.
-fn fill(app: &App) -> Result<Value> {
+/// The id of the user whom a token signs in.
+fn user_of(token: &str) -> Result<Value> {
+    let claims =
+        BASE64_URL_SAFE_NO_PAD.decode(token.split('.').nth(1).context("the token has no claims")?)?;
+    Ok(serde_json::from_slice::<Value>(&claims)?["sub"].take())
+}
+
+/// Adds users, articles and favorites through the app's API. Returns the same data as rows for the reference, and a user's token.
+fn fill(app: &App) -> Result<(Value, String)> {
     let agent = ureq::Agent::new_with_defaults();
     let post = |path: &str, token: Option<&str>, body: Value| -> Result<Value> {
         let mut request = agent.post(app.url(path));
@@ -60,10 +87,12 @@ fn fill(app: &App) -> Result<Value> {
         let email = format!("{name}@example.com");
         let user = json!({ "user": { "username": name, "email": email, "password": "benchmark" } });
         let session = post("/api/users", None, user)?;
-        tokens.push(session["user"]["token"].as_str().context("the response has no token")?.to_owned());
-        users.push(json!({ "id": name, "username": name, "email": email }));
+        let token = session["user"]["token"].as_str().context("the response has no token")?;
+        tokens.push(token.to_owned());
+        users.push(json!({ "id": user_of(token)?, "username": name, "email": email }));
     }
     let token = |number: usize| Some(tokens[number % USERS].as_str());
+    let user = |number: usize| &users[number % USERS]["id"];
     for number in 0..ARTICLES {
         let (title, body) = (format!("Notes on tea, part {number}"), "Pour the water slowly. ".repeat(80));
         let (description, tags) =
@@ -73,14 +102,14 @@ fn fill(app: &App) -> Result<Value> {
         let slug = saved["slug"].as_str().context("the response has no slug")?;
         articles.push(json!({
             "id": slug, "slug": slug, "title": title, "description": description, "body": body, "tags": tags.to_string(),
-            "author": username(number), "created": saved["createdAt"], "updated": saved["updatedAt"],
+            "author": user(number), "created": saved["createdAt"], "updated": saved["updatedAt"],
         }));
         for fan in 0..number % 4 {
             post(&format!("{LIST}/{slug}/favorite"), token(fan), json!({}))?;
-            favorites.push(json!({ "id": slug, "element": username(fan) }));
+            favorites.push(json!({ "id": slug, "element": user(fan) }));
         }
     }
-    Ok(json!({ "users": users, "articles": articles, "favorites": favorites }))
+    Ok((json!({ "users": users, "articles": articles, "favorites": favorites }), tokens.swap_remove(0)))
 }
 
 fn reference(rows: &Value) -> Result<App> {
@@ -98,7 +127,10 @@ fn reference(rows: &Value) -> Result<App> {
     App::start("Node.js", LIST, |home, address| {
         fs::write(home.join("rows.json"), rows.to_string())?;
         let mut node = Command::new("node");
-        node.arg(folder.join("conduit.js")).arg(address.port().to_string()).arg("rows.json");
+        node.arg(folder.join("conduit.js"))
+            .arg(address.port().to_string())
+            .arg("rows.json")
+            .env("JWT_SECRET", SECRET);
         Ok(node)
     })
 }

@@ -1,5 +1,6 @@
-//! `cargo xtask bench apps`: example apps on numax, beside the same apps on workerd and Node.js.
+//! `cargo xtask bench apps`: example apps on numax, beside the same apps on workerd, Node.js and Flask.
 
+mod bookings;
 mod conduit;
 mod rounds;
 mod server;
@@ -12,13 +13,14 @@ use anyhow::Result;
 use std::path::PathBuf;
 
 const CONDUIT: &str = "conduit";
+const BOOKINGS: &str = "bookings";
 
-/// Measures examples/visits-* beside workerd, and examples/conduit beside Node.js.
+/// Measures examples/visits-* beside workerd, examples/conduit beside Node.js, and examples/bookings beside Flask.
 #[derive(clap::Parser)]
 #[command(bin_name = "cargo xtask bench apps", no_binary_name = true)]
 pub struct Options {
-    /// The languages of the visits app, or conduit; all when none is named.
-    #[arg(value_parser = [&Language::ALL.map(Language::name)[..], &[CONDUIT]].concat())]
+    /// The languages of the visits app, conduit or bookings; all when none is named.
+    #[arg(value_parser = [&Language::ALL.map(Language::name)[..], &[CONDUIT, BOOKINGS]].concat())]
     apps: Vec<String>,
     /// Measure this program instead of building the release profile.
     #[arg(long, value_name = "PATH")]
@@ -47,6 +49,9 @@ pub fn run(options: &Options) -> Result<()> {
     }
     if is_selected(CONDUIT) {
         conduit::run(&numax, &options.plan)?;
+    }
+    if is_selected(BOOKINGS) {
+        bookings::run(&numax, &options.plan)?;
     }
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use super::server::App;
 use anyhow::{Context, Result};
-use numax_harness::load;
+use numax_harness::load::{self, Requests};
 use std::time::{Duration, Instant};
 
 /// Unmeasured load before a server's first turn, which JIT compilers need.
@@ -35,7 +35,13 @@ pub struct Turn {
 
 impl Plan {
     /// Measures a request such as `GET /`. Returns the turns of each app, in the order of the rounds.
-    pub fn measure(&self, apps: &[App], request: &str) -> Result<Vec<Vec<Turn>>> {
+    pub fn measure(&self, apps: &[App], line: &str) -> Result<Vec<Vec<Turn>>> {
+        let request = load::request(line, "", "");
+        self.measure_each(apps, &Requests { next: &|| request.clone(), reconnects: false })
+    }
+
+    /// The same for any requests.
+    pub fn measure_each(&self, apps: &[App], request: &Requests) -> Result<Vec<Vec<Turn>>> {
         let mut turns = Vec::from_iter(apps.iter().map(|_| Vec::new()));
         for round in 0..self.rounds {
             let warm_up = if round == 0 { FIRST_WARM_UP } else { WARM_UP };
@@ -46,14 +52,14 @@ impl Plan {
         Ok(turns)
     }
 
-    fn turn(&self, App { server, .. }: &App, request: &str, warm_up: Duration) -> Result<Turn> {
-        let unmeasured = load::run(&[server.address], request, warm_up)?;
-        let (began, cpu_before) = (Instant::now(), server.process.cpu_micros()?);
-        let count = load::run(&[server.address], request, Duration::from_secs(self.seconds))?;
+    fn turn(&self, app @ App { server, .. }: &App, request: &Requests, warm_up: Duration) -> Result<Turn> {
+        let unmeasured = load::run_each(&[server.address], request, warm_up)?;
+        let (began, cpu_before) = (Instant::now(), app.cpu_micros()?);
+        let count = load::run_each(&[server.address], request, Duration::from_secs(self.seconds))?;
         Ok(Turn {
             per_second: count as f64 / began.elapsed().as_secs_f64(),
-            cpu_micros: (server.process.cpu_micros()? - cpu_before) / count as f64,
-            memory_kib: server.process.resident_kib()?,
+            cpu_micros: (app.cpu_micros()? - cpu_before) / count as f64,
+            memory_kib: app.memory_kib()?,
             responses: unmeasured + count,
         })
     }

@@ -2,7 +2,7 @@
 
 use crate::shell;
 use anyhow::Result;
-use numax_harness::{Server, free_address, node_command};
+use numax_harness::{Server, cpu_micros, free_address, memory, node_command};
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -32,6 +32,19 @@ impl App {
         let responds = || ureq::get(format!("http://{address}{path}")).call().is_ok();
         server.process.wait_until_ready(Some(&log), responds)?;
         Ok(Self { name: name.into(), server, _home: home })
+    }
+
+    /// The CPU time of the server and its workers.
+    pub fn cpu_micros(&self) -> Result<f64> {
+        let process = &self.server.process;
+        process.children()?.into_iter().map(cpu_micros).chain([process.cpu_micros()]).sum()
+    }
+
+    /// The resident memory of the server, and the anonymous memory of its workers.
+    pub fn memory_kib(&self) -> Result<u64> {
+        let process = &self.server.process;
+        let workers = process.children()?.into_iter().map(|id| Ok(memory(id, "RssAnon")? >> 10));
+        workers.chain([process.resident_kib()]).sum()
     }
 
     /// The URL of a path.
