@@ -2,7 +2,7 @@
 
 import * as host from '#host';
 import { call } from './errors.js';
-import { bytes, safe, string, u32, u64, value } from './values.js';
+import { Value, bytes, safe, string, u32, u64, value } from './values.js';
 
 const bound = (text) => (text === undefined ? undefined : string(text, 'a bound'));
 
@@ -31,6 +31,13 @@ export function* pages(get, within) {
 /** The same for names with what is stored under them. */
 function* pairs(get, within, show = value) {
   for (const { 0: name, 1: given } of pages(get, within)) yield [name, show(given)];
+}
+
+/** A page of a map. Each value gets a buffer of its own, as it does from `get`. */
+function unpacked({ index, values, next }) {
+  const [items, entries, { buffer }] = [JSON.parse(index), [], values];
+  for (let i = 0, start = 0; i < items.length; i += 2) entries.push([items[i], new Value(buffer.slice(start, (start = items[i + 1])))]);
+  return { entries, next };
 }
 
 /** `getMany` of the host answers for the first keys whose values fit a page. */
@@ -117,6 +124,9 @@ class Fields extends Collection {
   calls = host.maps;
   get(field) {
     return value(call(host.maps.get, this.key, string(field, 'a field')));
+  }
+  entries(within) {
+    return pages((rest) => unpacked(host.maps.entriesPacked(this.key, rest)), within);
   }
   getMany(fields) {
     return many((names) => host.maps.getMany(this.key, names), fields);

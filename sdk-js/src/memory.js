@@ -69,7 +69,19 @@ function tallies(family, least, most, of = fields(family)) {
 
 export const counters = tallies('counters', 0n, 2n ** 64n - 1n);
 export const pnCounters = tallies('pn-counters', -(2n ** 63n), 2n ** 63n - 1n);
-export const [registers, local, maps, sets] = [singles('registers'), singles('local'), fields('maps'), fields('sets')];
+export const [registers, local, sets] = [singles('registers'), singles('local'), fields('sets')];
+
+/** A page as `entries-packed` returns it. */
+function packed({ entries, next }) {
+  let end = 0;
+  const index = entries.flatMap(([field, value]) => [field, (end += value.length)]);
+  const values = new Uint8Array(end);
+  for (const [i, [, value]] of entries.entries()) values.set(value, index[2 * i + 1] - value.length);
+  return { index: JSON.stringify(index), values, next };
+}
+
+const mapFields = fields('maps');
+export const maps = { ...mapFields, entriesPacked: (key, within) => packed(mapFields.entries(key, within)) };
 
 /** An element of a list stands at its id, unless it has an entry in `moves`. */
 const stands = (key) => (id) =>
@@ -214,6 +226,7 @@ export const environment = {
   getEnvironment: () => Object.entries(Memory.here.env ?? env).filter(([name]) => activeGrants()?.canRead('env', name) ?? true),
   getArguments: () => [info.name(), ...Memory.here.input.args],
 };
+export const variables = () => Object.fromEntries(environment.getEnvironment());
 export const stdin = {
   getStdin: () => ({
     blockingRead() {

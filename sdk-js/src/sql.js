@@ -51,8 +51,12 @@ function run(f, text, cells) {
 
 /** @type {(statement: unknown, ...parameters: unknown[]) => Record<string, SqlValue>[]} */
 function query(statement, ...parameters) {
-  /** @type {{ columns: string[], rows: Cell[][] }} */
-  const { columns, rows } = run(host.sql.query, textOf(statement), parameters.map(toCell));
+  const { tag, val } = run(host.sql.queryPacked, textOf(statement), parameters.map(toCell));
+  return tag === 'json' ? JSON.parse(val) : fromRows(val);
+}
+
+/** @type {(result: { columns: string[], rows: Cell[][] }) => Record<string, SqlValue>[]} */
+function fromRows({ columns, rows }) {
   const repeated = columns.find((name, index) => columns.indexOf(name) < index);
   if (repeated !== undefined) {
     throw queryError(new NumaxError('invalid', `the result has two columns named ${JSON.stringify(repeated)}; rename one with AS`), []);

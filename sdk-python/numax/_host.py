@@ -78,6 +78,12 @@ class Fields:
     def entries(self, key: str, within: Any) -> Any:
         return page(self.select(key, within), None if self.family == "sets" else lambda name: self.get(key, name))
 
+    def entries_packed(self, key: str, within: Any) -> Any:
+        found = self.entries(key, within)
+        ends = accumulate(len(x) for _, x in found.entries)
+        index = [item for (name, _), end in zip(found.entries, ends) for item in (name, end)]
+        return SimpleNamespace(index=json.dumps(index), values=b"".join(x for _, x in found.entries), next=found.next)
+
     def clear(self, key: str, within: Any) -> bool:
         return clear(self.select(key, within), lambda name: self.remove(key, name))
 

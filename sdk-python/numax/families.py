@@ -16,9 +16,11 @@ after it is.
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Iterable, Iterator
 from copy import copy
 from itertools import chain
+from types import SimpleNamespace
 from typing import Any, ClassVar, Generic, TypeAlias, TypeVar
 
 from numax import _host
@@ -39,6 +41,7 @@ def _range(prefix: str = "", after: str | None = None, before: str | None = None
 
 _EVERYTHING = _range()
 _flatten = chain.from_iterable
+_decode = json.JSONDecoder().raw_decode
 
 
 def _pages(get: Callable[..., Any], within: dict[str, Any], *key: str) -> Iterator[Any]:
@@ -61,6 +64,14 @@ def _each_page(get: Callable[..., Any], within: dict[str, Any], key: tuple[str, 
 
 def _pairs(get: Callable[[Any], Any], within: dict[str, Any], show: Callable[[Any], Any] = Value) -> Iterator[Any]:
     return ((name, show(given)) for name, given in _pages(get, within))
+
+
+def _map_page(key: str, within: Any) -> SimpleNamespace:
+    page = _host.maps.entries_packed(key, within)
+    index, values = _decode(page.index)[0], page.values
+    ends = index[1::2]
+    parts = map(values.__getitem__, map(slice, [0, *ends], ends))
+    return SimpleNamespace(entries=[*zip(index[::2], map(Value, parts))], next=page.next)
 
 
 def _many(get: Callable[[list[str]], list[Any]], names: Iterable[str], show: Callable[[Any], Any] = value) -> list[Any]:
@@ -229,6 +240,10 @@ class Map(Collection[tuple[str, Value]], Fields):
     """Fields, each like a `Register`. `"field" in map` asks for one, `map["field"]` reads and writes it."""
 
     family = "maps"
+
+    def entries(self, **within: Any) -> Iterator[tuple[str, Value]]:
+        """The fields within a range, with their values."""
+        return _pages(_map_page, within, self.key)
 
     def set_default(self, name: str, x: Data) -> None:
         """As `Register.set_default`."""

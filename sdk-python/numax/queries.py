@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from typing import Any, NamedTuple, TypeAlias
 
 from numax import _host
@@ -10,6 +11,8 @@ from numax.errors import Invalid, call, query_error
 
 Parameter: TypeAlias = None | bool | int | float | str | bytes | bytearray | memoryview
 """What a placeholder takes. A `bool` binds as 1 or 0."""
+
+_decode = json.JSONDecoder().raw_decode
 
 
 def _cell(x: Parameter, number: int) -> Any:
@@ -60,7 +63,10 @@ class Sql:
         for two columns with one name, and for a result above 10,000 rows or 4 MiB. It also does when the open turn has written
         to a table that the query reads: call `turn.commit()` first.
         """
-        result = _run(_host.sql.query, statement, parameters)
+        result = _run(_host.sql.query_packed, statement, parameters).value
+        if isinstance(result, str):
+            rows: list[dict[str, Any]] = _decode(result)[0]
+            return rows
         columns = result.columns
         if len(set(columns)) < len(columns):
             raise query_error(Invalid(f"the result has two columns named {max(columns, key=columns.count)!r}; rename one with AS"), ())

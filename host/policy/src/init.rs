@@ -174,8 +174,8 @@ impl Wants<'_> {
         }
         // A function that is not known counts as one that writes: a grant too much, rather than a module that does not run.
         functions.fold((false, false), |(reads, writes), function| match function {
-            "get" | "get-many" | "contains" | "entries" | "size" | "keys" | "json" | "state-vector"
-            | "diff" | "count" | "owner" | "stat" | "read" | "serve" => (true, writes),
+            "get" | "get-many" | "contains" | "entries" | "entries-packed" | "size" | "keys" | "json"
+            | "state-vector" | "diff" | "count" | "owner" | "stat" | "read" | "serve" => (true, writes),
             // It edits what differs, and so has to read.
             "set" if interface.ends_with("/docs") => (true, true),
             _ => (reads, true),

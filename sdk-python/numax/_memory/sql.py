@@ -88,8 +88,8 @@ def _run(statement: str, parameters: list[Any], is_live: bool) -> SimpleNamespac
     _refuse_failed(message, stale)
 
 
-def query(statement: str, parameters: list[Any]) -> SimpleNamespace:
-    return _run(statement, parameters, is_live=False)
+def query_packed(statement: str, parameters: list[Any]) -> SimpleNamespace:
+    return SimpleNamespace(value=_run(statement, parameters, is_live=False))
 
 
 def follow(statement: str, parameters: list[Any]) -> None:

@@ -2886,6 +2886,28 @@ pub mod numax {
                         .finish()
                 }
             }
+            /// A page in two pieces, whatever the number of its fields.
+            #[derive(Clone)]
+            pub struct PackedPage {
+                /// A JSON array with each field, followed by the offset in `values` at which its value ends.
+                pub index: _rt::String,
+                /// The values, one after the other.
+                pub values: _rt::Vec<u8>,
+                /// Where to go on; none at the end.
+                pub next: ::core::option::Option<_rt::String>,
+            }
+            impl ::core::fmt::Debug for PackedPage {
+                fn fmt(
+                    &self,
+                    f: &mut ::core::fmt::Formatter<'_>,
+                ) -> ::core::fmt::Result {
+                    f.debug_struct("PackedPage")
+                        .field("index", &self.index)
+                        .field("values", &self.values)
+                        .field("next", &self.next)
+                        .finish()
+                }
+            }
             #[allow(unused_unsafe, clippy::all)]
             /// A field's value; none when there is none.
             #[allow(async_fn_in_trait)]
@@ -4154,6 +4176,264 @@ pub mod numax {
                         _ => _rt::invalid_enum_discriminant(),
                     };
                     result37
+                }
+            }
+            #[allow(unused_unsafe, clippy::all)]
+            /// Like `entries`, but faster in interpreted languages.
+            #[allow(async_fn_in_trait)]
+            pub fn entries_packed(
+                key: &str,
+                within: &Range,
+            ) -> ::core::result::Result<PackedPage, Error> {
+                unsafe {
+                    #[cfg_attr(target_pointer_width = "64", repr(align(8)))]
+                    #[cfg_attr(target_pointer_width = "32", repr(align(4)))]
+                    struct RetArea(
+                        [::core::mem::MaybeUninit<
+                            u8,
+                        >; 8 * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let mut ret_area = RetArea(
+                        [::core::mem::MaybeUninit::uninit(); 8
+                            * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let vec0 = key;
+                    let ptr0 = vec0.as_ptr().cast::<u8>();
+                    let len0 = vec0.len();
+                    let super::super::super::numax::runtime::common::Range {
+                        prefix: prefix1,
+                        after: after1,
+                        before: before1,
+                        backwards: backwards1,
+                        limit: limit1,
+                    } = within;
+                    let vec2 = prefix1;
+                    let ptr2 = vec2.as_ptr().cast::<u8>();
+                    let len2 = vec2.len();
+                    let (result4_0, result4_1, result4_2) = match after1 {
+                        Some(e) => {
+                            let vec3 = e;
+                            let ptr3 = vec3.as_ptr().cast::<u8>();
+                            let len3 = vec3.len();
+                            (1i32, ptr3.cast_mut(), len3)
+                        }
+                        None => (0i32, ::core::ptr::null_mut(), 0usize),
+                    };
+                    let (result6_0, result6_1, result6_2) = match before1 {
+                        Some(e) => {
+                            let vec5 = e;
+                            let ptr5 = vec5.as_ptr().cast::<u8>();
+                            let len5 = vec5.len();
+                            (1i32, ptr5.cast_mut(), len5)
+                        }
+                        None => (0i32, ::core::ptr::null_mut(), 0usize),
+                    };
+                    let ptr7 = ret_area.0.as_mut_ptr().cast::<u8>();
+                    #[cfg(target_arch = "wasm32")]
+                    #[link(wasm_import_module = "numax:runtime/maps@0.2.0")]
+                    unsafe extern "C" {
+                        #[link_name = "entries-packed"]
+                        fn wit_import8(
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: i32,
+                            _: *mut u8,
+                            _: usize,
+                            _: i32,
+                            _: *mut u8,
+                            _: usize,
+                            _: i32,
+                            _: i32,
+                            _: *mut u8,
+                        );
+                    }
+                    #[cfg(not(target_arch = "wasm32"))]
+                    unsafe extern "C" fn wit_import8(
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: i32,
+                        _: *mut u8,
+                        _: usize,
+                        _: i32,
+                        _: *mut u8,
+                        _: usize,
+                        _: i32,
+                        _: i32,
+                        _: *mut u8,
+                    ) {
+                        unreachable!()
+                    }
+                    wit_import8(
+                        ptr0.cast_mut(),
+                        len0,
+                        ptr2.cast_mut(),
+                        len2,
+                        result4_0,
+                        result4_1,
+                        result4_2,
+                        result6_0,
+                        result6_1,
+                        result6_2,
+                        match backwards1 {
+                            true => 1,
+                            false => 0,
+                        },
+                        _rt::as_i32(limit1),
+                        ptr7,
+                    );
+                    let l9 = i32::from(*ptr7.add(0).cast::<u8>());
+                    let result34 = match l9 {
+                        0 => {
+                            let e = {
+                                let l10 = *ptr7
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l11 = *ptr7
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len12 = l11;
+                                let bytes12 = _rt::Vec::from_raw_parts(
+                                    l10.cast(),
+                                    len12,
+                                    len12,
+                                );
+                                let l13 = *ptr7
+                                    .add(3 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l14 = *ptr7
+                                    .add(4 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len15 = l14;
+                                let l16 = i32::from(
+                                    *ptr7
+                                        .add(5 * ::core::mem::size_of::<*const u8>())
+                                        .cast::<u8>(),
+                                );
+                                PackedPage {
+                                    index: _rt::string_lift(bytes12),
+                                    values: <_ as From<
+                                        _rt::Vec<_>,
+                                    >>::from(
+                                        _rt::Vec::from_raw_parts(l13.cast(), len15, len15),
+                                    ),
+                                    next: match l16 {
+                                        0 => None,
+                                        1 => {
+                                            let e = {
+                                                let l17 = *ptr7
+                                                    .add(6 * ::core::mem::size_of::<*const u8>())
+                                                    .cast::<*mut u8>();
+                                                let l18 = *ptr7
+                                                    .add(7 * ::core::mem::size_of::<*const u8>())
+                                                    .cast::<usize>();
+                                                let len19 = l18;
+                                                let bytes19 = _rt::Vec::from_raw_parts(
+                                                    l17.cast(),
+                                                    len19,
+                                                    len19,
+                                                );
+                                                _rt::string_lift(bytes19)
+                                            };
+                                            Some(e)
+                                        }
+                                        _ => _rt::invalid_enum_discriminant(),
+                                    },
+                                }
+                            };
+                            Ok(e)
+                        }
+                        1 => {
+                            let e = {
+                                let l20 = i32::from(
+                                    *ptr7.add(::core::mem::size_of::<*const u8>()).cast::<u8>(),
+                                );
+                                use super::super::super::numax::runtime::common::Error as V33;
+                                let v33 = match l20 {
+                                    0 => {
+                                        let e33 = {
+                                            let l21 = *ptr7
+                                                .add(2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l22 = *ptr7
+                                                .add(3 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len23 = l22;
+                                            let bytes23 = _rt::Vec::from_raw_parts(
+                                                l21.cast(),
+                                                len23,
+                                                len23,
+                                            );
+                                            _rt::string_lift(bytes23)
+                                        };
+                                        V33::Denied(e33)
+                                    }
+                                    1 => {
+                                        let e33 = {
+                                            let l24 = *ptr7
+                                                .add(2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l25 = *ptr7
+                                                .add(3 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len26 = l25;
+                                            let bytes26 = _rt::Vec::from_raw_parts(
+                                                l24.cast(),
+                                                len26,
+                                                len26,
+                                            );
+                                            _rt::string_lift(bytes26)
+                                        };
+                                        V33::Invalid(e33)
+                                    }
+                                    2 => {
+                                        let e33 = {
+                                            let l27 = *ptr7
+                                                .add(2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l28 = *ptr7
+                                                .add(3 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len29 = l28;
+                                            let bytes29 = _rt::Vec::from_raw_parts(
+                                                l27.cast(),
+                                                len29,
+                                                len29,
+                                            );
+                                            _rt::string_lift(bytes29)
+                                        };
+                                        V33::Quota(e33)
+                                    }
+                                    n => {
+                                        debug_assert_eq!(n, 3, "invalid enum discriminant");
+                                        let e33 = {
+                                            let l30 = *ptr7
+                                                .add(2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l31 = *ptr7
+                                                .add(3 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len32 = l31;
+                                            let bytes32 = _rt::Vec::from_raw_parts(
+                                                l30.cast(),
+                                                len32,
+                                                len32,
+                                            );
+                                            _rt::string_lift(bytes32)
+                                        };
+                                        V33::Unavailable(e33)
+                                    }
+                                };
+                                v33
+                            };
+                            Err(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                    };
+                    result34
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
@@ -9536,6 +9816,29 @@ pub mod numax {
                         .finish()
                 }
             }
+            /// The result of `query-packed`.
+            #[derive(Clone)]
+            pub enum PackedRows {
+                /// A JSON array with one object for each row. A real has a fraction or an exponent, and an integer has neither.
+                Json(_rt::String),
+                /// A result with bytes, an infinite real, an integer beyond ±(2^53-1), two columns of one name, or very long column names.
+                Rows(Rows),
+            }
+            impl ::core::fmt::Debug for PackedRows {
+                fn fmt(
+                    &self,
+                    f: &mut ::core::fmt::Formatter<'_>,
+                ) -> ::core::fmt::Result {
+                    match self {
+                        PackedRows::Json(e) => {
+                            f.debug_tuple("PackedRows::Json").field(e).finish()
+                        }
+                        PackedRows::Rows(e) => {
+                            f.debug_tuple("PackedRows::Rows").field(e).finish()
+                        }
+                    }
+                }
+            }
             #[allow(unused_unsafe, clippy::all)]
             /// Runs one SELECT statement, with one parameter for each placeholder. It sees every batch that this node had applied when the
             /// call began. `invalid` for any other statement, for a result above 10,000 rows or 4 MiB, and when the open turn has written to a
@@ -9852,6 +10155,352 @@ pub mod numax {
                         _ => _rt::invalid_enum_discriminant(),
                     };
                     result43
+                }
+            }
+            #[allow(unused_unsafe, clippy::all)]
+            /// Like `query`, with the result in one piece where JSON can hold it exactly. That is faster in interpreted languages.
+            #[allow(async_fn_in_trait)]
+            pub fn query_packed(
+                statement: &str,
+                parameters: &[Value],
+            ) -> ::core::result::Result<PackedRows, Error> {
+                unsafe {
+                    #[cfg_attr(target_pointer_width = "64", repr(align(8)))]
+                    #[cfg_attr(target_pointer_width = "32", repr(align(4)))]
+                    struct RetArea(
+                        [::core::mem::MaybeUninit<
+                            u8,
+                        >; 6 * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let mut ret_area = RetArea(
+                        [::core::mem::MaybeUninit::uninit(); 6
+                            * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let vec0 = statement;
+                    let ptr0 = vec0.as_ptr().cast::<u8>();
+                    let len0 = vec0.len();
+                    let vec3 = parameters;
+                    let len3 = vec3.len();
+                    let layout3 = _rt::alloc::Layout::from_size_align(
+                            vec3.len() * (8 + 2 * ::core::mem::size_of::<*const u8>()),
+                            8,
+                        )
+                        .unwrap();
+                    let (result3, _cleanup3) = ::numax::rt::Cleanup::new(layout3);
+                    for (i, e) in vec3.into_iter().enumerate() {
+                        let base = result3
+                            .add(i * (8 + 2 * ::core::mem::size_of::<*const u8>()));
+                        {
+                            match e {
+                                Value::Null => {
+                                    *base.add(0).cast::<u8>() = (0i32) as u8;
+                                }
+                                Value::Integer(e) => {
+                                    *base.add(0).cast::<u8>() = (1i32) as u8;
+                                    *base.add(8).cast::<i64>() = _rt::as_i64(e);
+                                }
+                                Value::Real(e) => {
+                                    *base.add(0).cast::<u8>() = (2i32) as u8;
+                                    *base.add(8).cast::<f64>() = _rt::as_f64(e);
+                                }
+                                Value::Text(e) => {
+                                    *base.add(0).cast::<u8>() = (3i32) as u8;
+                                    let vec1 = e;
+                                    let ptr1 = vec1.as_ptr().cast::<u8>();
+                                    let len1 = vec1.len();
+                                    *base
+                                        .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                        .cast::<usize>() = len1;
+                                    *base.add(8).cast::<*mut u8>() = ptr1.cast_mut();
+                                }
+                                Value::Blob(e) => {
+                                    *base.add(0).cast::<u8>() = (4i32) as u8;
+                                    let vec2 = e;
+                                    let ptr2 = vec2.as_ptr().cast::<u8>();
+                                    let len2 = vec2.len();
+                                    *base
+                                        .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                        .cast::<usize>() = len2;
+                                    *base.add(8).cast::<*mut u8>() = ptr2.cast_mut();
+                                }
+                            }
+                        }
+                    }
+                    let ptr4 = ret_area.0.as_mut_ptr().cast::<u8>();
+                    #[cfg(target_arch = "wasm32")]
+                    #[link(wasm_import_module = "numax:runtime/sql@0.2.0")]
+                    unsafe extern "C" {
+                        #[link_name = "query-packed"]
+                        fn wit_import5(
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                        );
+                    }
+                    #[cfg(not(target_arch = "wasm32"))]
+                    unsafe extern "C" fn wit_import5(
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                    ) {
+                        unreachable!()
+                    }
+                    wit_import5(ptr0.cast_mut(), len0, result3, len3, ptr4);
+                    let l6 = i32::from(*ptr4.add(0).cast::<u8>());
+                    let result48 = match l6 {
+                        0 => {
+                            let e = {
+                                let l7 = i32::from(
+                                    *ptr4.add(::core::mem::size_of::<*const u8>()).cast::<u8>(),
+                                );
+                                let v33 = match l7 {
+                                    0 => {
+                                        let e33 = {
+                                            let l8 = *ptr4
+                                                .add(2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l9 = *ptr4
+                                                .add(3 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len10 = l9;
+                                            let bytes10 = _rt::Vec::from_raw_parts(
+                                                l8.cast(),
+                                                len10,
+                                                len10,
+                                            );
+                                            _rt::string_lift(bytes10)
+                                        };
+                                        PackedRows::Json(e33)
+                                    }
+                                    n => {
+                                        debug_assert_eq!(n, 1, "invalid enum discriminant");
+                                        let e33 = {
+                                            let l11 = *ptr4
+                                                .add(2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l12 = *ptr4
+                                                .add(3 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let base16 = l11;
+                                            let len16 = l12;
+                                            let mut result16 = _rt::Vec::with_capacity(len16);
+                                            for i in 0..len16 {
+                                                let base = base16
+                                                    .add(i * (2 * ::core::mem::size_of::<*const u8>()));
+                                                let e16 = {
+                                                    let l13 = *base.add(0).cast::<*mut u8>();
+                                                    let l14 = *base
+                                                        .add(::core::mem::size_of::<*const u8>())
+                                                        .cast::<usize>();
+                                                    let len15 = l14;
+                                                    let bytes15 = _rt::Vec::from_raw_parts(
+                                                        l13.cast(),
+                                                        len15,
+                                                        len15,
+                                                    );
+                                                    _rt::string_lift(bytes15)
+                                                };
+                                                result16.push(e16);
+                                            }
+                                            _rt::cabi_dealloc(
+                                                base16,
+                                                len16 * (2 * ::core::mem::size_of::<*const u8>()),
+                                                ::core::mem::size_of::<*const u8>(),
+                                            );
+                                            let l17 = *ptr4
+                                                .add(4 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l18 = *ptr4
+                                                .add(5 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let base32 = l17;
+                                            let len32 = l18;
+                                            let mut result32 = _rt::Vec::with_capacity(len32);
+                                            for i in 0..len32 {
+                                                let base = base32
+                                                    .add(i * (2 * ::core::mem::size_of::<*const u8>()));
+                                                let e32 = {
+                                                    let l19 = *base.add(0).cast::<*mut u8>();
+                                                    let l20 = *base
+                                                        .add(::core::mem::size_of::<*const u8>())
+                                                        .cast::<usize>();
+                                                    let base31 = l19;
+                                                    let len31 = l20;
+                                                    let mut result31 = _rt::Vec::with_capacity(len31);
+                                                    for i in 0..len31 {
+                                                        let base = base31
+                                                            .add(i * (8 + 2 * ::core::mem::size_of::<*const u8>()));
+                                                        let e31 = {
+                                                            let l21 = i32::from(*base.add(0).cast::<u8>());
+                                                            let v30 = match l21 {
+                                                                0 => Value::Null,
+                                                                1 => {
+                                                                    let e30 = {
+                                                                        let l22 = *base.add(8).cast::<i64>();
+                                                                        l22
+                                                                    };
+                                                                    Value::Integer(e30)
+                                                                }
+                                                                2 => {
+                                                                    let e30 = {
+                                                                        let l23 = *base.add(8).cast::<f64>();
+                                                                        l23
+                                                                    };
+                                                                    Value::Real(e30)
+                                                                }
+                                                                3 => {
+                                                                    let e30 = {
+                                                                        let l24 = *base.add(8).cast::<*mut u8>();
+                                                                        let l25 = *base
+                                                                            .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                                                            .cast::<usize>();
+                                                                        let len26 = l25;
+                                                                        let bytes26 = _rt::Vec::from_raw_parts(
+                                                                            l24.cast(),
+                                                                            len26,
+                                                                            len26,
+                                                                        );
+                                                                        _rt::string_lift(bytes26)
+                                                                    };
+                                                                    Value::Text(e30)
+                                                                }
+                                                                n => {
+                                                                    debug_assert_eq!(n, 4, "invalid enum discriminant");
+                                                                    let e30 = {
+                                                                        let l27 = *base.add(8).cast::<*mut u8>();
+                                                                        let l28 = *base
+                                                                            .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                                                            .cast::<usize>();
+                                                                        let len29 = l28;
+                                                                        <_ as From<
+                                                                            _rt::Vec<_>,
+                                                                        >>::from(_rt::Vec::from_raw_parts(l27.cast(), len29, len29))
+                                                                    };
+                                                                    Value::Blob(e30)
+                                                                }
+                                                            };
+                                                            v30
+                                                        };
+                                                        result31.push(e31);
+                                                    }
+                                                    _rt::cabi_dealloc(
+                                                        base31,
+                                                        len31 * (8 + 2 * ::core::mem::size_of::<*const u8>()),
+                                                        8,
+                                                    );
+                                                    result31
+                                                };
+                                                result32.push(e32);
+                                            }
+                                            _rt::cabi_dealloc(
+                                                base32,
+                                                len32 * (2 * ::core::mem::size_of::<*const u8>()),
+                                                ::core::mem::size_of::<*const u8>(),
+                                            );
+                                            Rows {
+                                                columns: result16,
+                                                rows: result32,
+                                            }
+                                        };
+                                        PackedRows::Rows(e33)
+                                    }
+                                };
+                                v33
+                            };
+                            Ok(e)
+                        }
+                        1 => {
+                            let e = {
+                                let l34 = i32::from(
+                                    *ptr4.add(::core::mem::size_of::<*const u8>()).cast::<u8>(),
+                                );
+                                use super::super::super::numax::runtime::common::Error as V47;
+                                let v47 = match l34 {
+                                    0 => {
+                                        let e47 = {
+                                            let l35 = *ptr4
+                                                .add(2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l36 = *ptr4
+                                                .add(3 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len37 = l36;
+                                            let bytes37 = _rt::Vec::from_raw_parts(
+                                                l35.cast(),
+                                                len37,
+                                                len37,
+                                            );
+                                            _rt::string_lift(bytes37)
+                                        };
+                                        V47::Denied(e47)
+                                    }
+                                    1 => {
+                                        let e47 = {
+                                            let l38 = *ptr4
+                                                .add(2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l39 = *ptr4
+                                                .add(3 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len40 = l39;
+                                            let bytes40 = _rt::Vec::from_raw_parts(
+                                                l38.cast(),
+                                                len40,
+                                                len40,
+                                            );
+                                            _rt::string_lift(bytes40)
+                                        };
+                                        V47::Invalid(e47)
+                                    }
+                                    2 => {
+                                        let e47 = {
+                                            let l41 = *ptr4
+                                                .add(2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l42 = *ptr4
+                                                .add(3 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len43 = l42;
+                                            let bytes43 = _rt::Vec::from_raw_parts(
+                                                l41.cast(),
+                                                len43,
+                                                len43,
+                                            );
+                                            _rt::string_lift(bytes43)
+                                        };
+                                        V47::Quota(e47)
+                                    }
+                                    n => {
+                                        debug_assert_eq!(n, 3, "invalid enum discriminant");
+                                        let e47 = {
+                                            let l44 = *ptr4
+                                                .add(2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l45 = *ptr4
+                                                .add(3 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len46 = l45;
+                                            let bytes46 = _rt::Vec::from_raw_parts(
+                                                l44.cast(),
+                                                len46,
+                                                len46,
+                                            );
+                                            _rt::string_lift(bytes46)
+                                        };
+                                        V47::Unavailable(e47)
+                                    }
+                                };
+                                v47
+                            };
+                            Err(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                    };
+                    result48
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
@@ -26125,8 +26774,8 @@ mod _rt {
 )]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 12150] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xf8]\x01A\x02\x01AH\x01\
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 12321] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xa3_\x01A\x02\x01AH\x01\
 B\x0a\x04\0\x08pollable\x03\x01\x01h\0\x01@\x01\x04self\x01\0\x7f\x04\0\x16[meth\
 od]pollable.ready\x01\x02\x01@\x01\x04self\x01\x01\0\x04\0\x16[method]pollable.b\
 lock\x01\x03\x01p\x01\x01py\x01@\x01\x02in\x04\0\x05\x04\0\x04poll\x01\x06\x03\0\
@@ -26272,32 +26921,34 @@ e\x03\0\x08\x01k\x04\x01j\x01\x0a\x01\x01\x01@\x01\x03keys\0\x0b\x04\0\x03get\x0
 \x01j\0\x01\x01\x01@\x02\x03keys\x05value\x04\0\x13\x04\0\x03set\x01\x14\x01@\x01\
 \x03keys\0\x13\x04\0\x06remove\x01\x15\x04\0\x0bset-default\x01\x14\x01j\x01\x09\
 \x01\x01\x01@\x01\x06within\x03\0\x16\x04\0\x07entries\x01\x17\x03\0\x1dnumax:ru\
-ntime/registers@0.2.0\x05\x0f\x02\x03\0\x05\x08key-page\x01B)\x02\x03\x02\x01\x0b\
+ntime/registers@0.2.0\x05\x0f\x02\x03\0\x05\x08key-page\x01B.\x02\x03\x02\x01\x0b\
 \x04\0\x05error\x03\0\0\x02\x03\x02\x01\x10\x04\0\x08key-page\x03\0\x02\x02\x03\x02\
 \x01\x0c\x04\0\x05range\x03\0\x04\x01p}\x01o\x02s\x06\x01p\x07\x01ks\x01r\x02\x07\
-entries\x08\x04next\x09\x04\0\x04page\x03\0\x0a\x01k\x06\x01j\x01\x0c\x01\x01\x01\
-@\x02\x03keys\x05fields\0\x0d\x04\0\x03get\x01\x0e\x01ps\x01p\x0c\x01j\x01\x10\x01\
-\x01\x01@\x02\x03keys\x06fields\x0f\0\x11\x04\0\x08get-many\x01\x12\x01j\x01\x7f\
-\x01\x01\x01@\x02\x03keys\x05fields\0\x13\x04\0\x08contains\x01\x14\x01j\0\x01\x01\
-\x01@\x03\x03keys\x05fields\x05value\x06\0\x15\x04\0\x03set\x01\x16\x01@\x02\x03\
-keys\x05fields\0\x15\x04\0\x06remove\x01\x17\x04\0\x0bset-default\x01\x16\x01j\x01\
-\x0b\x01\x01\x01@\x02\x03keys\x06within\x05\0\x18\x04\0\x07entries\x01\x19\x01j\x01\
-w\x01\x01\x01@\x01\x03keys\0\x1a\x04\0\x04size\x01\x1b\x01@\x02\x03keys\x06withi\
-n\x05\0\x13\x04\0\x05clear\x01\x1c\x01j\x01\x03\x01\x01\x01@\x01\x06within\x05\0\
-\x1d\x04\0\x04keys\x01\x1e\x03\0\x18numax:runtime/maps@0.2.0\x05\x11\x01B\x1c\x02\
-\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x10\x04\0\x08key-page\x03\
-\0\x02\x02\x03\x02\x01\x0c\x04\0\x05range\x03\0\x04\x01ps\x01ks\x01r\x02\x07entr\
-ies\x06\x04next\x07\x04\0\x04page\x03\0\x08\x01j\0\x01\x01\x01@\x02\x03keys\x07e\
-lements\0\x0a\x04\0\x03add\x01\x0b\x04\0\x06remove\x01\x0b\x01j\x01\x7f\x01\x01\x01\
-@\x02\x03keys\x07elements\0\x0c\x04\0\x08contains\x01\x0d\x01j\x01\x09\x01\x01\x01\
-@\x02\x03keys\x06within\x05\0\x0e\x04\0\x07entries\x01\x0f\x01j\x01w\x01\x01\x01\
-@\x01\x03keys\0\x10\x04\0\x04size\x01\x11\x01@\x02\x03keys\x06within\x05\0\x0c\x04\
-\0\x05clear\x01\x12\x01j\x01\x03\x01\x01\x01@\x01\x06within\x05\0\x13\x04\0\x04k\
-eys\x01\x14\x03\0\x18numax:runtime/sets@0.2.0\x05\x12\x01B(\x02\x03\x02\x01\x0b\x04\
-\0\x05error\x03\0\0\x02\x03\x02\x01\x10\x04\0\x08key-page\x03\0\x02\x02\x03\x02\x01\
-\x0c\x04\0\x05range\x03\0\x04\x01p}\x01o\x02s\x06\x01p\x07\x01ks\x01r\x02\x07ent\
-ries\x08\x04next\x09\x04\0\x04page\x03\0\x0a\x01q\x04\x05first\0\0\x04last\0\0\x06\
-before\x01s\0\x06behind\x01s\0\x04\0\x05place\x03\0\x0c\x01j\x01s\x01\x01\x01@\x03\
+entries\x08\x04next\x09\x04\0\x04page\x03\0\x0a\x01r\x03\x05indexs\x06values\x06\
+\x04next\x09\x04\0\x0bpacked-page\x03\0\x0c\x01k\x06\x01j\x01\x0e\x01\x01\x01@\x02\
+\x03keys\x05fields\0\x0f\x04\0\x03get\x01\x10\x01ps\x01p\x0e\x01j\x01\x12\x01\x01\
+\x01@\x02\x03keys\x06fields\x11\0\x13\x04\0\x08get-many\x01\x14\x01j\x01\x7f\x01\
+\x01\x01@\x02\x03keys\x05fields\0\x15\x04\0\x08contains\x01\x16\x01j\0\x01\x01\x01\
+@\x03\x03keys\x05fields\x05value\x06\0\x17\x04\0\x03set\x01\x18\x01@\x02\x03keys\
+\x05fields\0\x17\x04\0\x06remove\x01\x19\x04\0\x0bset-default\x01\x18\x01j\x01\x0b\
+\x01\x01\x01@\x02\x03keys\x06within\x05\0\x1a\x04\0\x07entries\x01\x1b\x01j\x01\x0d\
+\x01\x01\x01@\x02\x03keys\x06within\x05\0\x1c\x04\0\x0eentries-packed\x01\x1d\x01\
+j\x01w\x01\x01\x01@\x01\x03keys\0\x1e\x04\0\x04size\x01\x1f\x01@\x02\x03keys\x06\
+within\x05\0\x15\x04\0\x05clear\x01\x20\x01j\x01\x03\x01\x01\x01@\x01\x06within\x05\
+\0!\x04\0\x04keys\x01\"\x03\0\x18numax:runtime/maps@0.2.0\x05\x11\x01B\x1c\x02\x03\
+\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x10\x04\0\x08key-page\x03\0\x02\
+\x02\x03\x02\x01\x0c\x04\0\x05range\x03\0\x04\x01ps\x01ks\x01r\x02\x07entries\x06\
+\x04next\x07\x04\0\x04page\x03\0\x08\x01j\0\x01\x01\x01@\x02\x03keys\x07elements\
+\0\x0a\x04\0\x03add\x01\x0b\x04\0\x06remove\x01\x0b\x01j\x01\x7f\x01\x01\x01@\x02\
+\x03keys\x07elements\0\x0c\x04\0\x08contains\x01\x0d\x01j\x01\x09\x01\x01\x01@\x02\
+\x03keys\x06within\x05\0\x0e\x04\0\x07entries\x01\x0f\x01j\x01w\x01\x01\x01@\x01\
+\x03keys\0\x10\x04\0\x04size\x01\x11\x01@\x02\x03keys\x06within\x05\0\x0c\x04\0\x05\
+clear\x01\x12\x01j\x01\x03\x01\x01\x01@\x01\x06within\x05\0\x13\x04\0\x04keys\x01\
+\x14\x03\0\x18numax:runtime/sets@0.2.0\x05\x12\x01B(\x02\x03\x02\x01\x0b\x04\0\x05\
+error\x03\0\0\x02\x03\x02\x01\x10\x04\0\x08key-page\x03\0\x02\x02\x03\x02\x01\x0c\
+\x04\0\x05range\x03\0\x04\x01p}\x01o\x02s\x06\x01p\x07\x01ks\x01r\x02\x07entries\
+\x08\x04next\x09\x04\0\x04page\x03\0\x0a\x01q\x04\x05first\0\0\x04last\0\0\x06be\
+fore\x01s\0\x06behind\x01s\0\x04\0\x05place\x03\0\x0c\x01j\x01s\x01\x01\x01@\x03\
 \x03keys\x05where\x0d\x05value\x06\0\x0e\x04\0\x06insert\x01\x0f\x01j\0\x01\x01\x01\
 @\x03\x03keys\x02ids\x05where\x0d\0\x10\x04\0\x04move\x01\x11\x01k\x06\x01j\x01\x12\
 \x01\x01\x01@\x02\x03keys\x02ids\0\x13\x04\0\x03get\x01\x14\x01@\x03\x03keys\x02\
@@ -26317,16 +26968,18 @@ lengthy\0\x09\x04\0\x06remove\x01\x0c\x01@\x01\x03keys\0\x09\x04\0\x05clear\x01\
 \x01k\x0e\x01@\x02\x03keys\x05since\x11\0\x0f\x04\0\x04diff\x01\x12\x01@\x02\x03\
 keys\x06update\x0e\0\x09\x04\0\x0capply-update\x01\x13\x01j\x01\x03\x01\x01\x01@\
 \x01\x06within\x05\0\x14\x04\0\x04keys\x01\x15\x03\0\x18numax:runtime/docs@0.2.0\
-\x05\x14\x01B\x10\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01p}\x01q\x05\x04n\
+\x05\x14\x01B\x15\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01p}\x01q\x05\x04n\
 ull\0\0\x07integer\x01x\0\x04real\x01u\0\x04text\x01s\0\x04blob\x01\x02\0\x04\0\x05\
 value\x03\0\x03\x01ps\x01p\x04\x01p\x06\x01r\x02\x07columns\x05\x04rows\x07\x04\0\
-\x04rows\x03\0\x08\x01j\x01\x09\x01\x01\x01@\x02\x09statements\x0aparameters\x06\
-\0\x0a\x04\0\x05query\x01\x0b\x01j\0\x01\x01\x01@\x02\x09statements\x0aparameter\
-s\x06\0\x0c\x04\0\x06follow\x01\x0d\x03\0\x17numax:runtime/sql@0.2.0\x05\x15\x01\
-B\x11\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01p}\x01k\x02\x01j\x01\x03\x01\
-\x01\x01@\x01\x03keys\0\x04\x04\0\x03get\x01\x05\x01j\0\x01\x01\x01@\x03\x03keys\
-\x05value\x02\x06ttl-msw\0\x06\x04\0\x03set\x01\x07\x01@\x01\x03keys\0\x06\x04\0\
-\x06remove\x01\x08\x01j\x01w\x01\x01\x01@\x03\x03keys\x02byw\x09window-msw\0\x09\
+\x04rows\x03\0\x08\x01q\x02\x04json\x01s\0\x04rows\x01\x09\0\x04\0\x0bpacked-row\
+s\x03\0\x0a\x01j\x01\x09\x01\x01\x01@\x02\x09statements\x0aparameters\x06\0\x0c\x04\
+\0\x05query\x01\x0d\x01j\x01\x0b\x01\x01\x01@\x02\x09statements\x0aparameters\x06\
+\0\x0e\x04\0\x0cquery-packed\x01\x0f\x01j\0\x01\x01\x01@\x02\x09statements\x0apa\
+rameters\x06\0\x10\x04\0\x06follow\x01\x11\x03\0\x17numax:runtime/sql@0.2.0\x05\x15\
+\x01B\x11\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01p}\x01k\x02\x01j\x01\x03\
+\x01\x01\x01@\x01\x03keys\0\x04\x04\0\x03get\x01\x05\x01j\0\x01\x01\x01@\x03\x03\
+keys\x05value\x02\x06ttl-msw\0\x06\x04\0\x03set\x01\x07\x01@\x01\x03keys\0\x06\x04\
+\0\x06remove\x01\x08\x01j\x01w\x01\x01\x01@\x03\x03keys\x02byw\x09window-msw\0\x09\
 \x04\0\x09increment\x01\x0a\x01@\x02\x03keys\x09window-msw\0\x09\x04\0\x05count\x01\
 \x0b\x03\0\x1cnumax:runtime/expiring@0.2.0\x05\x16\x01B\x0c\x02\x03\x02\x01\x0b\x04\
 \0\x05error\x03\0\0\x01kw\x01j\x01\x7f\x01\x01\x01@\x03\x03keys\x05owners\x06ttl\

@@ -1,8 +1,8 @@
 //! `numax:runtime/maps`.
 
 use super::bindings::host::common::{KeyPage, Range};
-use super::bindings::host::maps::{Host, Page};
-use super::{Answer, page};
+use super::bindings::host::maps::{Host, PackedPage, Page};
+use super::{Answer, packed, page};
 use crate::session::{Session, fits};
 use bytes::Bytes;
 use numax_crdt::Key;
@@ -12,6 +12,12 @@ use numax_replica::{Draft, DraftError};
 
 fn get(draft: &mut Draft, key: &Key, field: &str) -> Result<Option<Vec<u8>>, DraftError> {
     Ok(draft.map_get(key, field.as_bytes())?.map(Vec::from))
+}
+
+async fn entries(session: &mut Session, key: &str, within: &Range) -> Answer<page::Part<(String, Bytes)>> {
+    let key = session.readable(Map, key)?;
+    let read = |d: &mut Draft, range: &numax_crdt::Range, limit: usize| d.map_entries(&key, range, limit);
+    page::within(session, within, None, read).await
 }
 
 impl Host for Session {
@@ -47,10 +53,15 @@ impl Host for Session {
     }
 
     async fn entries(&mut self, key: String, within: Range) -> Answer<Page> {
-        let key = self.readable(Map, &key)?;
-        let read = |d: &mut Draft, range: &numax_crdt::Range, limit: usize| d.map_entries(&key, range, limit);
-        let (entries, next) = page::within(self, &within, None, read).await?;
+        let (entries, next) = entries(self, &key, &within).await?;
         Ok(Page { entries: page::owned(entries), next })
+    }
+
+    async fn entries_packed(&mut self, key: String, within: Range) -> Answer<PackedPage> {
+        let (entries, next) = entries(self, &key, &within).await?;
+        let (index, values) = packed::entries(&entries);
+        self.hold_answer(index.len() + values.len())?;
+        Ok(PackedPage { index, values, next })
     }
 
     async fn size(&mut self, key: String) -> Answer<u64> {

@@ -19,6 +19,7 @@ mod live;
 mod local;
 mod maps;
 mod messaging;
+mod packed;
 pub(crate) mod page;
 pub(crate) mod passwords;
 mod pn_counters;

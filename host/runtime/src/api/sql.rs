@@ -1,7 +1,7 @@
 //! `numax:runtime/sql`.
 
-use super::Answer;
-use super::bindings::host::sql::{Host, Rows, Value};
+use super::bindings::host::sql::{Host, PackedRows, Rows, Value};
+use super::{Answer, packed};
 use crate::session::Session;
 use crate::session::live::MAX_QUERY_ROWS;
 use crate::tables::Statement;
@@ -10,9 +10,15 @@ use std::sync::Arc;
 
 impl Host for Session {
     async fn query(&mut self, statement: String, parameters: Vec<Value>) -> Answer<Rows> {
+        self.select(new_statement(statement, parameters), MAX_ROWS).await.map(to_rows)
+    }
+
+    async fn query_packed(&mut self, statement: String, parameters: Vec<Value>) -> Answer<PackedRows> {
         let answer = self.select(new_statement(statement, parameters), MAX_ROWS).await?;
-        let rows = answer.rows.into_iter().map(|row| row.into_iter().map(to_guest).collect());
-        Ok(Rows { columns: answer.columns, rows: rows.collect() })
+        match packed::rows(&answer) {
+            Some(json) => self.give(json).map(PackedRows::Json),
+            None => Ok(PackedRows::Rows(to_rows(answer))),
+        }
     }
 
     async fn follow(&mut self, statement: String, parameters: Vec<Value>) -> Answer<()> {
@@ -27,6 +33,11 @@ impl Host for Session {
 
 fn new_statement(text: String, parameters: Vec<Value>) -> Arc<Statement> {
     Arc::new(Statement { text, parameters: parameters.into_iter().map(from_guest).collect() })
+}
+
+fn to_rows(answer: numax_sql::Answer) -> Rows {
+    let rows = answer.rows.into_iter().map(|row| row.into_iter().map(to_guest).collect());
+    Rows { columns: answer.columns, rows: rows.collect() }
 }
 
 fn from_guest(value: Value) -> SqlValue {

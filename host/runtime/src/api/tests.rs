@@ -171,6 +171,7 @@ async fn answers_count_as_memory_until_the_next_one_or_the_end_of_the_turn() {
         local::Host::get(s, k()),
         maps::Host::get(s, k(), k()),
         maps::Host::entries(s, k(), all()),
+        maps::Host::entries_packed(s, k(), all()),
         lists::Host::get(s, k(), id),
         lists::Host::entries(s, k(), all()),
         docs::Host::get(s, k(), "text".to_owned()),

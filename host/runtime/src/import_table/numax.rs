@@ -36,7 +36,7 @@ pub(super) const NUMAX: &[Interface] = &[
     ),
     values!(
         "numax:runtime/maps", Of(Kind::Map),
-        "get" "get-many" "contains" "entries" "size" "keys"; "set" "set-default" "remove" "clear"
+        "get" "get-many" "contains" "entries" "entries-packed" "size" "keys"; "set" "set-default" "remove" "clear"
     ),
     values!(
         "numax:runtime/sets", Of(Kind::Set),
@@ -55,6 +55,7 @@ pub(super) const NUMAX: &[Interface] = &[
         version: VERSION,
         functions: &[
             f("query", Harmless, Nothing("the tables of its policy")),
+            f("query-packed", Harmless, Nothing("the tables of its policy")),
             f("follow", Harmless, Nothing("the tables of its policy")),
         ],
     },

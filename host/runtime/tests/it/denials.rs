@@ -82,6 +82,7 @@ fn cases() -> Vec<Case> {
         ("numax:runtime/jobs#cancel-key", "", Answer, "[queues.x]"),
         ("numax:runtime/messaging#publish", "", Answer, r#"messaging.publish = ["x"]"#),
         ("numax:runtime/messaging#subscribe", "", Answer, r#"messaging.subscribe = ["x"]"#),
+        ("numax:runtime/maps#entries-packed", "", Answer, r#"maps = { read = ["x"] }"#),
         ("numax:runtime/changes#watch", "", Answer, r#"counters = { read = ["x"] }"#),
         ("numax:runtime/live#follow", "", Answer, r#"counters = { read = ["x"] }"#),
         ("numax:runtime/live#edit", "", Answer, r#"docs = { read = ["x"] }"#),
@@ -139,7 +140,8 @@ fn values() -> Vec<(String, Value, String, String)> {
                 continue;
             };
             let call = format!("{name}.{}", function.name);
-            if NEEDS_UPLOAD.contains(&call.as_str()) {
+            // The Rust SDK has no packed form, so `cases` tries that through the bindings.
+            if NEEDS_UPLOAD.contains(&call.as_str()) || call.ends_with("-packed") {
                 continue;
             }
             let args = arguments(&call);

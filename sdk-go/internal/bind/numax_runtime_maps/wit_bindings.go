@@ -18,3 +18,13 @@ type Page struct {
 	// Where to go on; none at the end.
 	Next witTypes.Option[string]
 }
+
+// A page in two pieces, whatever the number of its fields.
+type PackedPage struct {
+	// A JSON array with each field, followed by the offset in `values` at which its value ends.
+	Index string
+	// The values, one after the other.
+	Values []uint8
+	// Where to go on; none at the end.
+	Next witTypes.Option[string]
+}

@@ -66,6 +66,14 @@ func Entries(key string, within numax_runtime_common.Range) (answer Page, err er
 	return
 }
 
+func EntriesPacked(key string, within numax_runtime_common.Range) (answer PackedPage, err error) {
+	if err = call.Check(key, within); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.EntriesPacked(key, within)
+	}
+	return
+}
+
 func Size(key string) (answer uint64, err error) {
 	if err = call.Check(key); err == nil {
 		defer call.Catch(&err)
@@ -92,14 +100,15 @@ func Keys(within numax_runtime_common.Range) (answer numax_runtime_common.KeyPag
 
 // Memory stands in for the host.
 var Memory struct {
-	Get        func(key string, field string) witTypes.Option[[]uint8]
-	GetMany    func(key string, fields []string) []witTypes.Option[[]uint8]
-	Contains   func(key string, field string) bool
-	Set        func(key string, field string, value []uint8)
-	Remove     func(key string, field string)
-	SetDefault func(key string, field string, value []uint8)
-	Entries    func(key string, within numax_runtime_common.Range) Page
-	Size       func(key string) uint64
-	Clear      func(key string, within numax_runtime_common.Range) bool
-	Keys       func(within numax_runtime_common.Range) numax_runtime_common.KeyPage
+	Get           func(key string, field string) witTypes.Option[[]uint8]
+	GetMany       func(key string, fields []string) []witTypes.Option[[]uint8]
+	Contains      func(key string, field string) bool
+	Set           func(key string, field string, value []uint8)
+	Remove        func(key string, field string)
+	SetDefault    func(key string, field string, value []uint8)
+	Entries       func(key string, within numax_runtime_common.Range) Page
+	EntriesPacked func(key string, within numax_runtime_common.Range) PackedPage
+	Size          func(key string) uint64
+	Clear         func(key string, within numax_runtime_common.Range) bool
+	Keys          func(within numax_runtime_common.Range) numax_runtime_common.KeyPage
 }

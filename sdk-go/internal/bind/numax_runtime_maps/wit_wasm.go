@@ -569,6 +569,130 @@ func rawEntries(key string, within numax_runtime_common.Range) witTypes.Result[P
 
 }
 
+//go:wasmimport numax:runtime/maps@0.2.0 entries-packed
+func wasm_import_entries_packed(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 uintptr, arg6 uint32, arg7 int32, arg8 uintptr, arg9 uint32, arg10 int32, arg11 int32, arg12 uintptr)
+
+func EntriesPacked(key string, within numax_runtime_common.Range) (answer PackedPage, err error) {
+	if err = call.Check(key, within); err == nil {
+		answer, err = call.Value(rawEntriesPacked(key, within))
+	}
+	return
+}
+
+func rawEntriesPacked(key string, within numax_runtime_common.Range) witTypes.Result[PackedPage, numax_runtime_common.Error] {
+	pinner := witRuntime.NewPinner()
+	witFrame := witRuntime.Enter()
+	defer witRuntime.Leave(pinner, witFrame)
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (8 * 4), 4))
+	utf8 := unsafe.Pointer(unsafe.StringData(key))
+	pinner.Pin(utf8)
+	utf80 := unsafe.Pointer(unsafe.StringData((within).Prefix))
+	pinner.Pin(utf80)
+	var option int32
+	var option2 uintptr
+	var option3 uint32
+	switch (within).After.Tag() {
+	case witTypes.OptionNone:
+
+		option = int32(0)
+		option2 = 0
+		option3 = 0
+	case witTypes.OptionSome:
+		payload := (within).After.Some()
+		utf81 := unsafe.Pointer(unsafe.StringData(payload))
+		pinner.Pin(utf81)
+
+		option = int32(1)
+		option2 = uintptr(utf81)
+		option3 = uint32(len(payload))
+	default:
+		panic("unreachable")
+	}
+	var option5 int32
+	var option6 uintptr
+	var option7 uint32
+	switch (within).Before.Tag() {
+	case witTypes.OptionNone:
+
+		option5 = int32(0)
+		option6 = 0
+		option7 = 0
+	case witTypes.OptionSome:
+		payload := (within).Before.Some()
+		utf84 := unsafe.Pointer(unsafe.StringData(payload))
+		pinner.Pin(utf84)
+
+		option5 = int32(1)
+		option6 = uintptr(utf84)
+		option7 = uint32(len(payload))
+	default:
+		panic("unreachable")
+	}
+	var result int32
+	if (within).Backwards {
+		result = 1
+	} else {
+		result = 0
+	}
+	witRuntime.Calling(witFrame)
+	wasm_import_entries_packed(uintptr(utf8), uint32(len(key)), uintptr(utf80), uint32(len((within).Prefix)), option, option2, option3, option5, option6, option7, result, int32((within).Limit), returnArea)
+	witRuntime.Called()
+	var result15 witTypes.Result[PackedPage, numax_runtime_common.Error]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+		value := witRuntime.LiftString((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		value8 := witRuntime.LiftSlice((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))
+		var option10 witTypes.Option[string]
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4)))) {
+		case 0:
+
+			option10 = witTypes.None[string]()
+		case 1:
+			value9 := witRuntime.LiftString((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (7 * 4))))
+
+			option10 = witTypes.Some[string](value9)
+		default:
+			panic("unreachable")
+		}
+
+		result15 = witTypes.Ok[PackedPage, numax_runtime_common.Error](PackedPage{Index: value, Values: value8, Next: option10})
+	case 1:
+		var variant numax_runtime_common.Error
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))) {
+		case 0:
+			value11 := witRuntime.LiftString((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4))))
+
+			variant = numax_runtime_common.MakeErrorDenied(value11)
+
+		case 1:
+			value12 := witRuntime.LiftString((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4))))
+
+			variant = numax_runtime_common.MakeErrorInvalid(value12)
+
+		case 2:
+			value13 := witRuntime.LiftString((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4))))
+
+			variant = numax_runtime_common.MakeErrorQuota(value13)
+
+		case 3:
+			value14 := witRuntime.LiftString((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4))))
+
+			variant = numax_runtime_common.MakeErrorUnavailable(value14)
+
+		default:
+			panic("unreachable")
+		}
+
+		result15 = witTypes.Err[PackedPage, numax_runtime_common.Error](variant)
+	default:
+		panic("unreachable")
+	}
+	result16 := result15
+	return result16
+
+}
+
 //go:wasmimport numax:runtime/maps@0.2.0 size
 func wasm_import_size(arg0 uintptr, arg1 uint32, arg2 uintptr)
 

@@ -86,3 +86,42 @@ type Rows struct {
 	// One list for each row, with one value for each column.
 	Rows [][]Value
 }
+
+const (
+	// A JSON array with one object for each row. A real has a fraction or an exponent, and an integer has neither.
+	PackedRowsJson uint8 = 0
+	// A result with bytes, an infinite real, an integer beyond ±(2^53-1), two columns of one name, or very long column names.
+	PackedRowsRows uint8 = 1
+)
+
+// The result of `query-packed`.
+type PackedRows struct {
+	tag   uint8
+	value any
+}
+
+func (self PackedRows) Tag() uint8 {
+	return self.tag
+}
+
+func (self PackedRows) Json() string {
+	if self.tag != PackedRowsJson {
+		panic("tag mismatch")
+	}
+	return self.value.(string)
+}
+
+func (self PackedRows) Rows() Rows {
+	if self.tag != PackedRowsRows {
+		panic("tag mismatch")
+	}
+	return self.value.(Rows)
+}
+
+func MakePackedRowsJson(value string) PackedRows {
+	return PackedRows{PackedRowsJson, value}
+}
+
+func MakePackedRowsRows(value Rows) PackedRows {
+	return PackedRows{PackedRowsRows, value}
+}

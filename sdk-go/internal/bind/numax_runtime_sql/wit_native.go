@@ -16,6 +16,14 @@ func Query(statement string, parameters []Value) (answer Rows, err error) {
 	return
 }
 
+func QueryPacked(statement string, parameters []Value) (answer PackedRows, err error) {
+	if err = call.Check(statement, parameters); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.QueryPacked(statement, parameters)
+	}
+	return
+}
+
 func Follow(statement string, parameters []Value) (err error) {
 	if err = call.Check(statement, parameters); err == nil {
 		defer call.Catch(&err)
@@ -26,6 +34,7 @@ func Follow(statement string, parameters []Value) (err error) {
 
 // Memory stands in for the host.
 var Memory struct {
-	Query  func(statement string, parameters []Value) Rows
-	Follow func(statement string, parameters []Value)
+	Query       func(statement string, parameters []Value) Rows
+	QueryPacked func(statement string, parameters []Value) PackedRows
+	Follow      func(statement string, parameters []Value)
 }

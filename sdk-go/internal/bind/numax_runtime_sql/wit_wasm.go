@@ -162,6 +162,172 @@ func rawQuery(statement string, parameters []Value) witTypes.Result[Rows, numax_
 
 }
 
+//go:wasmimport numax:runtime/sql@0.2.0 query-packed
+func wasm_import_query_packed(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
+
+func QueryPacked(statement string, parameters []Value) (answer PackedRows, err error) {
+	if err = call.Check(statement, parameters); err == nil {
+		answer, err = call.Value(rawQueryPacked(statement, parameters))
+	}
+	return
+}
+
+func rawQueryPacked(statement string, parameters []Value) witTypes.Result[PackedRows, numax_runtime_common.Error] {
+	pinner := witRuntime.NewPinner()
+	witFrame := witRuntime.Enter()
+	defer witRuntime.Leave(pinner, witFrame)
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (6 * 4), 4))
+	utf8 := unsafe.Pointer(unsafe.StringData(statement))
+	pinner.Pin(utf8)
+	slice := parameters
+	length := uint32(len(slice))
+	result := witRuntime.Allocate(pinner, uintptr(length*(8+2*4)), 8)
+	for index, element := range slice {
+		base := unsafe.Add(result, index*(8+2*4))
+
+		switch element.Tag() {
+		case ValueNull:
+
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(0))
+
+		case ValueInteger:
+			payload := element.Integer()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(1))
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 8)) = payload
+
+		case ValueReal:
+			payload := element.Real()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(2))
+			*(*float64)(unsafe.Add(unsafe.Pointer(base), 8)) = payload
+
+		case ValueText:
+			payload := element.Text()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(3))
+			utf80 := unsafe.Pointer(unsafe.StringData(payload))
+			pinner.Pin(utf80)
+			*(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 1*4))) = uint32(uint32(len(payload)))
+			*(*uint32)(unsafe.Add(unsafe.Pointer(base), 8)) = uint32(uintptr(uintptr(utf80)))
+
+		case ValueBlob:
+			payload := element.Blob()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(4))
+			data := unsafe.Pointer(unsafe.SliceData(payload))
+			pinner.Pin(data)
+			*(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 1*4))) = uint32(uint32(len(payload)))
+			*(*uint32)(unsafe.Add(unsafe.Pointer(base), 8)) = uint32(uintptr(uintptr(data)))
+
+		default:
+			panic("unreachable")
+		}
+
+	}
+
+	witRuntime.Calling(witFrame)
+	wasm_import_query_packed(uintptr(utf8), uint32(len(statement)), uintptr(result), length, returnArea)
+	witRuntime.Called()
+	var result13 witTypes.Result[PackedRows, numax_runtime_common.Error]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+		var variant7 PackedRows
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))) {
+		case 0:
+			value := witRuntime.LiftString((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4))))
+
+			variant7 = MakePackedRowsJson(value)
+
+		case 1:
+			result2 := make([]string, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4))))
+			for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))); index++ {
+				base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))), index*(2*4))
+				value1 := witRuntime.LiftString((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+
+				result2 = append(result2, value1)
+			}
+
+			result6 := make([][]Value, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))))
+			for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4)))); index++ {
+				base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))), index*(2*4))
+				result5 := make([]Value, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+				for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 4))); index++ {
+					base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0)))), index*(8+2*4))
+					var variant Value
+					switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))) {
+					case 0:
+
+						variant = MakeValueNull()
+
+					case 1:
+
+						variant = MakeValueInteger(*(*int64)(unsafe.Add(unsafe.Pointer(base), 8)))
+
+					case 2:
+
+						variant = MakeValueReal(*(*float64)(unsafe.Add(unsafe.Pointer(base), 8)))
+
+					case 3:
+						value3 := witRuntime.LiftString((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 8))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 1*4))))
+
+						variant = MakeValueText(value3)
+
+					case 4:
+						value4 := witRuntime.LiftSlice((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 8))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 1*4))))
+
+						variant = MakeValueBlob(value4)
+
+					default:
+						panic("unreachable")
+					}
+
+					result5 = append(result5, variant)
+				}
+
+				result6 = append(result6, result5)
+			}
+
+			variant7 = MakePackedRowsRows(Rows{Columns: result2, Rows: result6})
+
+		default:
+			panic("unreachable")
+		}
+
+		result13 = witTypes.Ok[PackedRows, numax_runtime_common.Error](variant7)
+	case 1:
+		var variant12 numax_runtime_common.Error
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))) {
+		case 0:
+			value8 := witRuntime.LiftString((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4))))
+
+			variant12 = numax_runtime_common.MakeErrorDenied(value8)
+
+		case 1:
+			value9 := witRuntime.LiftString((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4))))
+
+			variant12 = numax_runtime_common.MakeErrorInvalid(value9)
+
+		case 2:
+			value10 := witRuntime.LiftString((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4))))
+
+			variant12 = numax_runtime_common.MakeErrorQuota(value10)
+
+		case 3:
+			value11 := witRuntime.LiftString((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4))))
+
+			variant12 = numax_runtime_common.MakeErrorUnavailable(value11)
+
+		default:
+			panic("unreachable")
+		}
+
+		result13 = witTypes.Err[PackedRows, numax_runtime_common.Error](variant12)
+	default:
+		panic("unreachable")
+	}
+	result14 := result13
+	return result14
+
+}
+
 //go:wasmimport numax:runtime/sql@0.2.0 follow
 func wasm_import_follow(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 

@@ -49,8 +49,8 @@ function run(statement, parameters, maxRows) {
 }
 
 export const sql = {
-  /** @type {(statement: string, parameters: Cell[]) => { columns: string[], rows: Cell[][] }} */
-  query: (statement, parameters) => run(statement, parameters, MAX_ROWS),
+  /** @type {(statement: string, parameters: Cell[]) => { tag: 'rows', val: { columns: string[], rows: Cell[][] } }} */
+  queryPacked: (statement, parameters) => ({ tag: 'rows', val: run(statement, parameters, MAX_ROWS) }),
 
   /** @type {(statement: string, parameters: Cell[]) => void} */
   follow(statement, parameters) {

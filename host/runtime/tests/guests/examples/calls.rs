@@ -2,7 +2,7 @@
 //! text. A function is named as `interface#function`; the key, field and so on are always `x`.
 
 use numax::bindings::imports::numax::runtime::{
-    changes, cluster, common, info, jobs, live, messaging, timers, turn,
+    changes, cluster, common, info, jobs, live, maps, messaging, timers, turn,
 };
 use test_guests::{answer, read_all};
 use wasip2::clocks::{monotonic_clock, wall_clock};
@@ -56,6 +56,16 @@ fn socket<T>(result: Result<T, ErrorCode>) -> String {
 fn call(name: &str, key: &str) -> String {
     match name.split_once('#') {
         Some(("numax:runtime/changes", "watch")) => changes::watch("counters", key).text(),
+        Some(("numax:runtime/maps", "entries-packed")) => {
+            let all = common::Range {
+                prefix: String::new(),
+                after: None,
+                before: None,
+                backwards: false,
+                limit: 0,
+            };
+            maps::entries_packed(key, &all).text()
+        }
         Some(("numax:runtime/live", f)) => live_call(f, key),
         Some(("numax:runtime/timers", "every")) => timers::every(key, 1000).text(),
         Some(("numax:runtime/timers", "cron")) => {
