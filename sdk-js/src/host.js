@@ -29,6 +29,12 @@ const last = { time: 0, count: 0 };
 /** The time and the counter of the last id that this instance made. */
 export const lastId = () => last;
 
+/** @type {Record<string, string> | undefined} */
+let knownVariables;
+
+/** The environment, which is fixed for the life of an instance. */
+export const variables = () => (knownVariables ??= Object.fromEntries(environment.getEnvironment()));
+
 export { send } from './outgoing.js';
 export {
   blobs, changes, claims, cluster, counters, docs, expiring, info, jobs, lists, live, local, maps,

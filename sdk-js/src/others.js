@@ -78,7 +78,7 @@ export async function fetch(url, init) {
   return call(host.send, asked ? request : new Request(request, { redirect: 'manual' }), Math.ceil(timeout));
 }
 
-const settings = () => Object.fromEntries(call(host.environment.getEnvironment));
+const settings = () => call(host.variables);
 
 export const env = /* @__PURE__ */ new Proxy(
   {},

@@ -30,6 +30,12 @@ export const ALGORITHMS = {
 /** @type {Record<string, number>} */
 export const HASH_BYTES = { 'SHA-1': 20, 'SHA-256': 32, 'SHA-384': 48, 'SHA-512': 64 };
 
+const NAMES = Object.keys(ALGORITHMS);
+const HASHES = Object.keys(HASH_BYTES);
+
+/** The engine computes HMAC, and also has MD5. */
+const HMAC_HASHES = [...HASHES, 'MD5'];
+
 /** @param {string} name */
 const errors = (name) => (/** @type {string} */ message) => new DOMException(message, name);
 export const dataError = errors('DataError');
@@ -56,11 +62,11 @@ function nameOf(identifier, known) {
  * @returns {Params}
  */
 export function readParams(algorithm) {
-  const name = nameOf(algorithm, Object.keys(ALGORITHMS));
+  const name = nameOf(algorithm, NAMES);
   if (typeof algorithm === 'string') return { name };
-  // The engine computes HMAC, and also has MD5.
-  const hashes = [...Object.keys(HASH_BYTES), ...(name === 'HMAC' ? ['MD5'] : [])];
-  const hash = algorithm.hash === undefined ? undefined : nameOf(algorithm.hash, hashes);
+  const hash = algorithm.hash === undefined ? undefined : nameOf(algorithm.hash, name === 'HMAC' ? HMAC_HASHES : HASHES);
+  // HMAC often runs in every request, and has only these parameters.
+  if (name === 'HMAC') return { name, hash, length: algorithm.length };
   // A proxy also finds inherited parameters, which a copy would drop.
   return new Proxy({ name, hash }, { get: (own, key) => (key in own ? Reflect.get(own, key) : algorithm[key]) });
 }

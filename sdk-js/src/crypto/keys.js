@@ -1,20 +1,22 @@
 // `CryptoKey`, and the rules for usages and JWKs that all algorithms share.
 
+import { hiddenField } from '../web/hidden-field.js';
 import { ALGORITHMS, accessError, dataError, notSupported, syntaxError } from './arguments.js';
 import * as asymmetric from './asymmetric.js';
 import * as secret from './secret.js';
 
+/** @import { HiddenField } from '../web/hidden-field.js' */
 /** @import { Jwk, KeyAlgorithm, Material, Params } from './types.js' */
 
 /**
  * `shown` holds the copies that a key's properties return, so that changing them grants nothing.
- * @type {WeakMap<object, Material & { extractable: boolean, usages: string[], shown: { algorithm?: object, usages?: string[] } }>}
+ * @type {HiddenField<Material & { extractable: boolean, usages: string[], shown: { algorithm?: object, usages?: string[] } }>}
  */
-const states = new WeakMap();
+const states = hiddenField();
 
 /** @param {object} key */
 export function stateOf(key) {
-  const state = states.get(key);
+  const state = states.get(Object(key));
   if (!state) throw new TypeError('the key must be a CryptoKey');
   return state;
 }
@@ -51,13 +53,14 @@ const suits = (type, usage) => type === 'secret' || (type === 'public') === (usa
 /** @type {(material: Material, extractable: boolean, usages: string[]) => CryptoKey} */
 function createKey(material, extractable, usages) {
   const { type, algorithm: { name } } = material;
-  for (const usage of usages) {
+  const distinct = usages.filter((usage, index) => {
     if (!ALGORITHMS[name].usages.includes(usage) || !suits(type, usage)) throw syntaxError(`a ${type} ${name} key cannot ${usage}`);
-  }
+    return usages.indexOf(usage) === index;
+  });
   if (usages.length === 0 && type !== 'public') throw syntaxError(`a ${type} key needs at least one usage`);
   if (extractable && secret.isDerivation(name)) throw syntaxError(`a key for ${name} cannot be extractable`);
   const key = Object.create(CryptoKey.prototype);
-  states.set(key, { ...material, extractable: Boolean(extractable), usages: [...new Set(usages)], shown: {} });
+  states.set(key, { ...material, extractable: Boolean(extractable), usages: distinct, shown: {} });
   return key;
 }
 

@@ -7,7 +7,7 @@ import { expiring as allExpiring } from './expiring.js';
 import { guarded } from './grants.js';
 import { lock, once } from './locks.js';
 
-export { environment, info, lastId, passwords, send, stdin } from '../memory.js';
+export { environment, info, lastId, passwords, send, stdin, variables } from '../memory.js';
 export { jobs } from './jobs.js';
 export { sql } from './sql/query.js';
 

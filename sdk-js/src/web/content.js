@@ -1,15 +1,17 @@
 // The content of a request or response. It stays a string, bytes or a Blob until someone asks for a stream, which is slow to make.
 
 import { encodeMultipart } from '../multipart.js';
+import { hiddenField } from './hidden-field.js';
 import { blobChunks, disturbed, streamFrom } from './streams.js';
 
+/** @import { HiddenField } from './hidden-field.js' */
 /** @typedef {Uint8Array<ArrayBuffer>} Bytes */
 /** @typedef {string | Bytes | Blob} Source Never modified, so contents can share it. */
 
 const encoder = new TextEncoder();
 
-/** What streams were made from. With it, `new Response(old.body, old)` keeps its length. @type {WeakMap<ReadableStream, Source>} */
-const sources = new WeakMap();
+/** What a stream was made from. With it, `new Response(old.body, old)` keeps its length. @type {HiddenField<Source>} */
+const sources = hiddenField();
 
 /** @param {Uint8Array[]} parts */
 export function joined(parts) {
@@ -81,11 +83,11 @@ export class Content {
   }
 
   get used() {
-    return this.taken || (this.data instanceof ReadableStream && disturbed.has(this.data));
+    return this.taken || (this.data instanceof ReadableStream && disturbed.get(this.data) === true);
   }
 
   usable() {
-    if (this.taken || (this.data instanceof ReadableStream && (this.data.locked || disturbed.has(this.data)))) {
+    if (this.taken || (this.data instanceof ReadableStream && (this.data.locked || disturbed.get(this.data)))) {
       throw new TypeError('Body is unusable: it is locked, or has already been read. Call clone() first to read it twice');
     }
     return this;
@@ -112,7 +114,7 @@ export class Content {
     const source = sources.get(data);
     if (source === undefined) return data;
     data.getReader();
-    disturbed.add(data);
+    disturbed.set(data, true);
     return source;
   }
 

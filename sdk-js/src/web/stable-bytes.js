@@ -4,6 +4,7 @@
 // functions wrapped here take the address of the bytes, then allocate or run JavaScript, and only then read from that address.
 // An HMAC key even keeps the address for as long as the key lives. All other functions read or fill their bytes at once.
 
+import { hiddenField } from './hidden-field.js';
 import { define, expose } from './idl.js';
 
 /** The bytes of a buffer of this size are allocated apart from the object, and never move. The engine inlines up to 96 bytes. */
@@ -41,8 +42,8 @@ function stable(source) {
 function wrapSubtleCrypto() {
   /** @type {Record<string, Function>} */
   const { digest, importKey, sign, verify } = /** @type {any} */ (SubtleCrypto.prototype);
-  /** Keeps the bytes of each key alive. @type {WeakMap<CryptoKey, Uint8Array>} */
-  const keyBytes = new WeakMap();
+  /** Keeps the bytes of each key alive. @type {import('./hidden-field.js').HiddenField<Uint8Array>} */
+  const keyBytes = hiddenField();
   /** @type {Record<string, (...args: any[]) => Promise<unknown>>} */
   const methods = {
     digest(algorithm, data) {

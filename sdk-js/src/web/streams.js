@@ -1,19 +1,22 @@
 // Completes the engine's streams.
 
+import { hiddenField } from './hidden-field.js';
 import { define, expose } from './idl.js';
+
+/** @import { HiddenField } from './hidden-field.js' */
 
 /** Bytes of a Blob in each chunk of its stream. */
 const CHUNK = 1 << 16;
 
-/** Streams that were read or cancelled. The engine knows this too, but does not tell. @type {WeakSet<ReadableStream>} */
-export const disturbed = new WeakSet();
+/** Whether a stream was read or cancelled. The engine knows this too, but does not tell. @type {HiddenField<true>} */
+export const disturbed = hiddenField();
 
 /** The engine's version reads in tasks of the engine's event loop, which cannot run while loop.js waits. */
 export const nativeBlobStream = Blob.prototype.stream;
 
 function trackDisturbance() {
-  /** @type {WeakMap<object, ReadableStream>} */
-  const streams = new WeakMap();
+  /** @type {HiddenField<ReadableStream>} */
+  const streams = hiddenField();
   /** @type {(prototype: any, name: string, note: (receiver: any, result: any) => unknown) => void} */
   const after = (prototype, name, note) => {
     const native = prototype[name];
@@ -25,9 +28,9 @@ function trackDisturbance() {
     };
   };
   after(ReadableStream.prototype, 'getReader', (stream, reader) => streams.set(reader, stream));
-  for (const name of ['cancel', 'pipeTo', 'pipeThrough', 'tee']) after(ReadableStream.prototype, name, (stream) => disturbed.add(stream));
+  for (const name of ['cancel', 'pipeTo', 'pipeThrough', 'tee']) after(ReadableStream.prototype, name, (stream) => disturbed.set(stream, true));
   for (const { prototype } of [ReadableStreamDefaultReader, ReadableStreamBYOBReader]) {
-    for (const name of ['read', 'cancel']) after(prototype, name, (reader) => disturbed.add(streams.get(reader) ?? reader));
+    for (const name of ['read', 'cancel']) after(prototype, name, (reader) => disturbed.set(streams.get(reader) ?? reader, true));
   }
 }
 
