@@ -15,6 +15,7 @@ use crate::{
 /// The state of some keys at a time. The rows of other keys, and node-local rows, are those of its base.
 pub struct Past {
     store: Store,
+    scope: Scope,
     at_ms: u64,
     gap_after_ms: Option<u64>,
     notes: Vec<String>,
@@ -94,6 +95,29 @@ impl Timeline {
     /// # Errors
     /// The time is outside the history or in a gap, or a file cannot be read.
     pub fn state_at(&self, at_ms: u64, scope: &Scope, progress: Progress<'_>) -> Result<Past, HistoryError> {
+        self.find_state(at_ms, scope, None, progress)
+    }
+
+    /// The state of the same keys as `earlier`, at a later time. It is built on `earlier`, unless a newer base is closer.
+    ///
+    /// # Errors
+    /// As [`state_at`](Self::state_at).
+    pub fn state_after(
+        &self,
+        earlier: &Past,
+        at_ms: u64,
+        progress: Progress<'_>,
+    ) -> Result<Past, HistoryError> {
+        self.find_state(at_ms, &earlier.scope, Some(earlier), progress)
+    }
+
+    fn find_state(
+        &self,
+        at_ms: u64,
+        scope: &Scope,
+        earlier: Option<&Past>,
+        progress: Progress<'_>,
+    ) -> Result<Past, HistoryError> {
         if at_ms > self.latest_ms() {
             return Err(HistoryError::Future { at_ms, now_ms: self.now_ms });
         }
@@ -109,7 +133,7 @@ impl Timeline {
                     next_base_ms = next_base_ms.into_iter().chain([base.time_ms()]).min();
                     continue;
                 }
-                match self.state_from(&*base, at_ms, scope, progress)? {
+                match self.state_from(&*base, at_ms, scope, earlier, progress)? {
                     Ok(past) => return Ok(past),
                     Err(Unfit::Foreign) => {}
                     Err(Unfit::StartsAt(ms)) => next_base_ms = next_base_ms.into_iter().chain([ms]).min(),
@@ -135,6 +159,7 @@ impl Timeline {
         base: &dyn Base,
         at_ms: u64,
         scope: &Scope,
+        earlier: Option<&Past>,
         progress: Progress<'_>,
     ) -> Result<Result<Past, Unfit>, HistoryError> {
         if let Some(archived) = base.archived()
@@ -143,9 +168,12 @@ impl Timeline {
         {
             return Ok(Err(Unfit::GapAfter(archived.to_ms)));
         }
-        let Some(opened) = self.open(base, progress)? else { return Ok(Err(Unfit::Foreign)) };
+        let Some(mut opened) = self.open(base, progress)? else { return Ok(Err(Unfit::Foreign)) };
         if opened.time_ms > at_ms {
             return Ok(Err(Unfit::StartsAt(opened.time_ms)));
+        }
+        if let Some(earlier) = earlier.filter(|earlier| earlier.vector().covers_vector(&opened.vector)) {
+            (opened.rows, opened.applied) = (earlier.rows().shared_rows(), earlier.vector().clone());
         }
         let mut rows = Rebuilder::new(Arc::new(Layered::new(opened.rows.clone(), &self.scratch)))?;
         let followed =
@@ -156,6 +184,10 @@ impl Timeline {
         }
         if let Some(ms) = gap_after_ms.filter(|ms| *ms < at_ms) {
             return Ok(Err(Unfit::GapAfter(ms)));
+        }
+        if earlier.is_some() && !cut.included.covers_vector(&opened.applied) {
+            // The earlier state has a batch that this one must not have.
+            return self.state_from(base, at_ms, scope, None, progress);
         }
         let mut notes = Vec::from_iter(self.clock_note(&cut));
         if cut.held_back > 0 {
@@ -171,7 +203,13 @@ impl Timeline {
             ));
         }
         rows.cover(&cut.included);
-        Ok(Ok(Past { store: Store::past(rows.view()?, at_ms), at_ms, gap_after_ms, notes }))
+        Ok(Ok(Past {
+            store: Store::past(rows.view()?, at_ms),
+            scope: scope.clone(),
+            at_ms,
+            gap_after_ms,
+            notes,
+        }))
     }
 
     /// Passes every batch that `past` lacks and that touches the scope, in the order of the log, up to the log's end and

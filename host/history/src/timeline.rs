@@ -40,7 +40,10 @@ pub struct Timeline {
 /// A base that is open.
 pub(crate) struct Opened {
     pub rows: Arc<dyn KvRead>,
+    /// The batches of the base.
     pub vector: VersionVector,
+    /// The batches that `rows` has. They are more if a state that was built on the base has taken its place.
+    pub applied: VersionVector,
     pub time_ms: u64,
 }
 
@@ -127,6 +130,7 @@ impl Timeline {
         Ok(Some(Opened {
             rows,
             vector: view.vector().clone(),
+            applied: view.vector().clone(),
             time_ms: base.time_ms().max(view.clock().ms()),
         }))
     }
@@ -148,6 +152,7 @@ impl Timeline {
             self.check_cancelled()?;
             let (header, ops) = skimmer.read(bytes)?;
             if cut.take(header)
+                && !opened.applied.covers(header.dot())
                 && let Some(batch) = in_scope(bytes, ops, scope)?
             {
                 visit(batch, bytes.len())?;

@@ -113,7 +113,13 @@ impl Cluster {
                 0 => Scope::Prefix("a/".into()),
                 _ => Scope::Key(key(KEYS.choose(&mut self.random).unwrap())),
             };
-            let past = match timeline.state_at(at_ms, &scope, &quiet) {
+            // Some states are built on another, which can also be a later one.
+            let other = self.random.random_bool(0.3).then(|| self.random.random_range(period.clone()));
+            let past = match other.and_then(|ms| timeline.state_at(ms, &scope, &quiet).ok()) {
+                Some(other) => timeline.state_after(&other, at_ms, &quiet),
+                None => timeline.state_at(at_ms, &scope, &quiet),
+            };
+            let past = match past {
                 Err(HistoryError::Gap { .. }) => {
                     refused += 1;
                     continue;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use numax_history::{HistoryError, Past, Scope, Time, Timeline, parse_time};
+use numax_history::{HistoryError, Past, Progress, Scope, Time, parse_time};
 use numax_introspect::format::{count, size};
 use numax_introspect::problem::unavailable;
 use numax_introspect::{Problem, UndoEntry, UndoEvent, UndoRequest, UndoSummary};
@@ -130,7 +130,8 @@ impl Job {
     fn undo(self) -> Result<UndoSummary, Problem> {
         let timeline = self.node.past().timeline()?.cancelled_by(self.events.is_abandoned.clone());
         let scope = Scope::Prefix(self.options.prefixes.common());
-        let before = self.state(&timeline, &scope, self.from_ms.saturating_sub(1), "start")?;
+        let start_ms = self.from_ms.saturating_sub(1);
+        let before = self.state("start", |progress| timeline.state_at(start_ms, &scope, progress))?;
         // The writes that arrived in a gap have no known time. Some of them may be older than the period.
         if let Some(gap) = before.transfer_after_ms().filter(|ms| *ms < self.to_ms).map(time) {
             return Err(Problem::conflict(format!(
@@ -138,7 +139,7 @@ impl Job {
                  to the period; run the undo on another node, or end the period at that time"
             )));
         }
-        let after = self.state(&timeline, &scope, self.to_ms, "end")?;
+        let after = self.state("end", |progress| timeline.state_after(&before, self.to_ms, progress))?;
         let notes = before.notes().iter().filter(|note| !after.notes().contains(note)).chain(after.notes());
         for text in notes.cloned() {
             self.events.send(UndoEvent::Note { text }).map_err(unavailable)?;
@@ -157,12 +158,14 @@ impl Job {
         result.map_err(unavailable)
     }
 
-    fn state(&self, timeline: &Timeline, scope: &Scope, at_ms: u64, end: &str) -> Result<Past, Problem> {
+    fn state(
+        &self,
+        end: &str,
+        build: impl FnOnce(Progress<'_>) -> Result<Past, HistoryError>,
+    ) -> Result<Past, Problem> {
         self.events.check_open().map_err(unavailable)?;
         let what = format!("the state at the period's {end}");
-        timeline
-            .state_at(at_ms, scope, &|done, total| self.events.reading(&what, done, total))
-            .map_err(problem)
+        build(&|done, total| self.events.reading(&what, done, total)).map_err(problem)
     }
 
     fn log(&self, result: &Result<UndoSummary, UndoError>) {

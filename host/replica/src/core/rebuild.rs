@@ -29,10 +29,15 @@ use crate::{
 const BUFFER_ROWS: usize = 16_384;
 const BUFFER_BYTES: usize = 4 << 20;
 
+/// The same for a replay, on a machine with enough memory. A log writes the same rows again and again, and a row that has left
+/// memory must be read back each time.
+const REPLAY_BYTES: u64 = 64 << 20;
+
 /// Writes to an engine that holds a copy of some datastore's rows, or none.
 pub struct Rebuilder {
     rows: Generation,
     clock: Hlc,
+    replay_bytes: usize,
 }
 
 impl Rebuilder {
@@ -47,7 +52,11 @@ impl Rebuilder {
             ..CoreConfig::new(NodeId::default())
         };
         let (rows, notes) = Generation::load(engine, &config)?;
-        Ok(Self { rows, clock: notes.clock })
+        Ok(Self {
+            rows,
+            clock: notes.clock,
+            replay_bytes: numax_os::memory::for_storage(REPLAY_BYTES) as usize,
+        })
     }
 
     /// Applies a batch after those that it depends on. A caller that needs only some keys may leave out the batches and
@@ -61,7 +70,7 @@ impl Rebuilder {
         self.rows.heads.retain(|head| head.origin != batch.origin);
         self.rows.apply(batch.dot(), &batch.heads, &batch.ops, None, &mut Changes::default())?;
         self.rows.stage_heads()?;
-        self.publish()
+        self.publish(self.replay_bytes)
     }
 
     /// Merges these rows with another replica's, as a state transfer does, into the empty engine `into`. Node-local rows are
@@ -78,7 +87,7 @@ impl Rebuilder {
         for (origin, seq) in vector.iter() {
             merged.rows.know(*origin, seq, seq);
         }
-        merged.publish()?;
+        merged.publish(BUFFER_BYTES)?;
         let (pages, mut next) = (Pages::of(theirs), Some(Bytes::new()));
         while let Some(from) = next {
             let (knows, needs) = (self.rows.vector.clone(), VersionVector::new());
@@ -118,16 +127,17 @@ impl Rebuilder {
             for (name, (own, theirs)) in rows {
                 merge.row(&mut self.rows, &mut Changes::default(), name, own, theirs)?;
             }
-            self.publish()?;
+            self.publish(BUFFER_BYTES)?;
         }
         Ok(())
     }
 
-    fn publish(&mut self) -> Result<(), OpenError> {
+    fn publish(&mut self, max_bytes: usize) -> Result<(), OpenError> {
         self.rows.publish(0);
         let is_full = {
             let state = self.rows.shared.state();
-            state.active.len() >= BUFFER_ROWS || state.overlay_bytes() >= BUFFER_BYTES as u64
+            state.active.len() >= max_bytes / (BUFFER_BYTES / BUFFER_ROWS)
+                || state.overlay_bytes() >= max_bytes as u64
         };
         if is_full { self.flush() } else { Ok(()) }
     }
