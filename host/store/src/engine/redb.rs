@@ -32,8 +32,9 @@ use crate::{
 
 const FILE: &str = "rows.redb";
 const TABLE: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("rows");
-/// Memory for redb's page cache. The replica caches rows itself; this is for pages on the way to and from the disk.
-const CACHE_BYTES: u64 = 64 << 20;
+/// Memory for redb's page cache. The replica caches rows itself; this is for pages on the way to and from the disk. It is small
+/// because redb cannot keep pages out of it, so the chunks of one large file would fill any size.
+const CACHE_BYTES: u64 = 16 << 20;
 /// Larger files are not read whole at every open.
 const CHECK_BYTES: u64 = 256 << 20;
 /// Bytes of the checksum after a value.
