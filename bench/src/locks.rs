@@ -6,7 +6,7 @@ use crate::product::Product;
 use crate::report::Figure;
 use anyhow::{Result, bail, ensure};
 use numax_chaos::relay::{Links, Relay};
-use numax_harness::{Server, free_address, reserve_address};
+use numax_harness::{Server, free_address};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
@@ -20,7 +20,7 @@ const CLIENTS: usize = 32;
 /// The delay of a packet between two distant nodes, for a round trip of 50 ms.
 const DELAY: Duration = Duration::from_millis(25);
 
-const VOTERS: [&str; 2] = ["--voter", "n0,n1,n2"];
+pub const VOTERS: [&str; 2] = ["--voter", "n0,n1,n2"];
 
 /// How long nodes may take to get a majority, or the last write.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -63,7 +63,8 @@ pub fn run(
     drop(mesh);
 
     let relay = runtime.block_on(Relay::start(3))?;
-    let mesh = start_distant(product, &relay)?;
+    (0..3).for_each(|node| relay.set(node, Links::Delayed(DELAY)));
+    let mesh = Mesh::relayed(product, "locks", &relay, 0..3, &VOTERS)?;
     runtime.block_on(wait_for_majority(&mesh))?;
     let [far] = runtime.block_on(measure([(&mesh, one_name)], CLIENTS, plan))?;
     drop((mesh, relay));
@@ -104,25 +105,7 @@ fn start_alone(product: &Product, wasm: &std::path::Path) -> Result<Mesh> {
     Ok(Mesh { nodes: vec![Server::start(&mut command, address, None)?], home })
 }
 
-/// Starts nodes that reach each other only through the relay.
-fn start_distant(product: &Product, relay: &Relay) -> Result<Mesh> {
-    let (wasm, home, mut nodes) = (product.guest("locks")?, tempfile::tempdir()?, Vec::new());
-    for number in 0..relay.addresses().len() {
-        let (name, http, (listen, _reserved)) = (format!("n{number}"), free_address()?, reserve_address()?);
-        let mut command = product.node(home.path());
-        command.arg(&wasm).args(["--data", &name, "--node-name", &name, "--http", &http.to_string()]);
-        command.args(["--listen", &listen.to_string(), "--transport", "quic"]).args(VOTERS);
-        for (other, address) in relay.addresses().iter().enumerate() {
-            command.args([if other == number { "--advertise" } else { "--peer" }, &address.to_string()]);
-        }
-        relay.attach(number, Some(listen));
-        relay.set(number, Links::Delayed(DELAY));
-        nodes.push(Server::start(&mut command, http, None)?);
-    }
-    Ok(Mesh { nodes, home })
-}
-
-async fn wait_for_majority(mesh: &Mesh) -> Result<()> {
+pub async fn wait_for_majority(mesh: &Mesh) -> Result<()> {
     let start = Instant::now();
     for node in &mesh.nodes {
         while Client::connect(node.address).await?.status("/lock/first").await? != 200 {

@@ -10,6 +10,7 @@ mod guest;
 mod history;
 mod http;
 mod jobs;
+mod links;
 mod live;
 mod locks;
 mod management;
@@ -38,8 +39,8 @@ static ALLOCATOR: numax_allocator::Allocator = numax_allocator::Allocator;
 #[derive(Parser)]
 #[command(bin_name = "cargo xtask bench")]
 struct Cli {
-    /// The groups to run; when none is named, all but `cluster`, which starts 200 processes, `expiry`, which takes long,
-    /// and `jobs`, which needs PostgreSQL.
+    /// The groups to run; when none is named, all but `cluster`, which starts 200 processes, `expiry`, `links` and `sites`,
+    /// which take long, and `jobs`, which needs PostgreSQL.
     groups: Vec<Group>,
     /// Where the figures go as JSON.
     #[arg(long, default_value = "target/bench/results.json")]
@@ -92,6 +93,7 @@ enum Group {
     Http,
     Jobs,
     Join,
+    Links,
     Live,
     Locks,
     Saved,
@@ -99,6 +101,7 @@ enum Group {
     Neighbours,
     Nodes,
     Runtime,
+    Sites,
     Sql,
     Start,
     Traces,
@@ -183,6 +186,12 @@ fn main() -> Result<()> {
     }
     if cli.groups.contains(&Group::Expiry) {
         figures.extend(expiry::run(&product, cli.expiry_seconds).context("group expiry")?);
+    }
+    if cli.groups.contains(&Group::Links) {
+        figures.extend(links::run(&product, cli.rounds).context("group links")?);
+    }
+    if cli.groups.contains(&Group::Sites) {
+        figures.extend(links::sites::run(&product).context("group sites")?);
     }
     if cli.groups.contains(&Group::Jobs) {
         figures

@@ -3,7 +3,9 @@
 use crate::client::Client;
 use crate::product::Product;
 use anyhow::{Result, ensure};
-use numax_harness::{Server, free_address};
+use numax_chaos::relay::Relay;
+use numax_harness::{Server, free_address, reserve_address};
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
 /// The nodes; they end with this.
@@ -32,6 +34,31 @@ impl Mesh {
     /// Starts nodes of the guest `turns` with these environment variables.
     pub fn with_variables(product: &Product, count: usize, variables: &[(&str, &str)]) -> Result<Self> {
         Self::launch(product, "turns", count, &[], variables)
+    }
+
+    /// Starts these nodes of a relay. They reach each other only through it.
+    pub fn relayed(
+        product: &Product,
+        guest: &str,
+        relay: &Relay,
+        numbers: Range<usize>,
+        flags: &[&str],
+    ) -> Result<Self> {
+        let (wasm, home, mut nodes) = (product.guest(guest)?, tempfile::tempdir()?, Vec::new());
+        for number in numbers.clone() {
+            let (name, http, (listen, _reserved)) =
+                (format!("n{number}"), free_address()?, reserve_address()?);
+            let mut command = product.server(home.path());
+            command.arg(&wasm).args(["--data", &name, "--node-name", &name, "--http", &http.to_string()]);
+            command.args(["--listen", &listen.to_string(), "--transport", "quic"]).args(flags);
+            for other in numbers.clone() {
+                let flag = if other == number { "--advertise" } else { "--peer" };
+                command.args([flag, &relay.addresses()[other].to_string()]);
+            }
+            relay.attach(number, Some(listen));
+            nodes.push(Server::start(&mut command, http, None)?);
+        }
+        Ok(Self { nodes, home })
     }
 
     fn launch(

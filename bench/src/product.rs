@@ -52,4 +52,9 @@ impl Product {
     pub fn node(&self, home: &Path) -> Command {
         numax_harness::node_command(&self.numax, home)
     }
+
+    /// The same for `numax serve`.
+    pub fn server(&self, home: &Path) -> Command {
+        numax_harness::wrapped_node_command(&[], &self.numax, "serve", home)
+    }
 }

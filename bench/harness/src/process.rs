@@ -47,11 +47,14 @@ impl Process {
 
     /// The user and system CPU time so far, in microseconds. The resolution is 10 ms.
     pub fn cpu_micros(&self) -> Result<f64> {
-        let stat = fs::read_to_string(format!("/proc/{}/stat", self.0.id()))?;
-        // The name, which may contain spaces, ends at the last parenthesis.
-        let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
-        let ticks = fields.skip(11).take(2).map(str::parse::<u64>).sum::<Result<u64, _>>()?;
-        Ok(ticks as f64 * 10_000.0)
+        cpu_micros(self.0.id())
+    }
+
+    /// The ids of the processes that it has started, such as the workers of a server.
+    pub fn children(&self) -> Result<Vec<u32>> {
+        let ids = fs::read_dir("/proc")?.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
+        let own = self.0.id().to_string();
+        Ok(ids.filter(|id| stat(*id).is_ok_and(|fields| fields.get(1) == Some(&own))).collect())
     }
 
     /// The resident memory that no file backs, in KiB.
@@ -73,6 +76,20 @@ impl Drop for Process {
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
+}
+
+/// The fields of `/proc/PID/stat` from the state on.
+fn stat(pid: u32) -> Result<Vec<String>> {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
+    // The name, which may contain spaces, ends at the last parenthesis.
+    Ok(stat.rsplit(')').next().unwrap_or_default().split_whitespace().map(str::to_owned).collect())
+}
+
+/// As [`Process::cpu_micros`], for any process.
+pub fn cpu_micros(pid: u32) -> Result<f64> {
+    let ticks =
+        stat(pid)?.iter().skip(11).take(2).map(|field| field.parse::<u64>()).sum::<Result<u64, _>>()?;
+    Ok(ticks as f64 * 10_000.0)
 }
 
 /// A size from `/proc/PID/status`, such as `VmRSS`, in bytes.

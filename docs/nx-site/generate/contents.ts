@@ -44,7 +44,7 @@ const CURRENT: Entry[] = [
   {
     label: 'Run nodes',
     items: [
-      'guides/production', 'guides/cluster', 'guides/deploy', 'guides/registries', 'guides/copies', 'guides/locks', 'guides/http',
+      'guides/production', 'guides/cluster', 'guides/sites', 'guides/deploy', 'guides/registries', 'guides/copies', 'guides/locks', 'guides/http',
       'guides/secrets', 'guides/policies', 'guides/api', 'guides/snapshots', 'guides/recover', 'guides/erase',
       'guides/job-queues',
     ],

@@ -41,12 +41,14 @@ struct Member {
 }
 
 type Members = Arc<Mutex<Vec<Member>>>;
+type Shape = Arc<Mutex<Box<dyn FnMut(usize, usize, usize) -> Option<Duration> + Send>>>;
 type Packet = (Instant, Vec<u8>);
 
 /// The relay of one cluster. Nodes are numbered from 0. Dropping it closes its sockets.
 pub struct Relay {
     public: Vec<SocketAddr>,
     members: Members,
+    shape: Shape,
     _tasks: JoinSet<()>,
 }
 
@@ -62,6 +64,7 @@ impl Relay {
         }
         let public = sockets.iter().map(|socket| socket.local_addr()).collect::<io::Result<_>>()?;
         let members = Arc::new(Mutex::new(vec![Member { real: None, links: Links::Open }; nodes]));
+        let shape: Shape = Arc::new(Mutex::new(Box::new(|_, _, _| Some(Duration::ZERO))));
         let mut tasks = JoinSet::new();
         for (to, socket) in sockets.iter().enumerate() {
             let mut queues = Vec::new();
@@ -70,9 +73,9 @@ impl Relay {
                 tasks.spawn(deliver(members.clone(), from, to, source.clone(), packets));
                 queues.push(queue);
             }
-            tasks.spawn(receive(members.clone(), to, socket.clone(), queues));
+            tasks.spawn(receive(members.clone(), shape.clone(), to, socket.clone(), queues));
         }
-        Ok(Self { public, members, _tasks: tasks })
+        Ok(Self { public, members, shape, _tasks: tasks })
     }
 
     /// The public address of each node.
@@ -90,6 +93,12 @@ impl Relay {
     pub fn set(&self, node: usize, links: Links) {
         self.members.lock()[node].links = links;
     }
+
+    /// Has a function delay or drop each packet, in addition to its [`Links`]. It gets the sender, the receiver and the length,
+    /// and returns `None` to drop the packet. The packets between two nodes keep their order.
+    pub fn shape(&self, transit: impl FnMut(usize, usize, usize) -> Option<Duration> + Send + 'static) {
+        *self.shape.lock() = Box::new(transit);
+    }
 }
 
 /// The delay between two nodes, or `None` if their link is cut.
@@ -103,7 +112,13 @@ fn delay(members: &[Member], from: usize, to: usize) -> Option<Duration> {
 }
 
 /// Sorts the packets for one node into the queues of their senders.
-async fn receive(members: Members, to: usize, socket: Arc<UdpSocket>, queues: Vec<mpsc::Sender<Packet>>) {
+async fn receive(
+    members: Members,
+    shape: Shape,
+    to: usize,
+    socket: Arc<UdpSocket>,
+    queues: Vec<mpsc::Sender<Packet>>,
+) {
     let mut buffer = vec![0; MAX_DATAGRAM];
     loop {
         // An error reports that an earlier packet found its node down.
@@ -111,8 +126,9 @@ async fn receive(members: Members, to: usize, socket: Arc<UdpSocket>, queues: Ve
         let members = members.lock();
         if let Some(from) = members.iter().position(|member| member.real == Some(source))
             && let Some(delay) = delay(&members, from, to)
+            && let Some(transit) = shape.lock()(from, to, length)
         {
-            let _ = queues[from].try_send((Instant::now() + delay, buffer[..length].to_vec()));
+            let _ = queues[from].try_send((Instant::now() + delay + transit, buffer[..length].to_vec()));
         }
     }
 }

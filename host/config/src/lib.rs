@@ -36,8 +36,8 @@ pub use live::{entry_warning, follow};
 pub use older::older_flags;
 pub use settings::{KEYS, Key, Layers, NodeConfig, Said};
 pub use values::{
-    Address, ByteSize, CopiesShort, CopyCount, DiscoveryMode, Durability, Engine, HeadSize, HeaderCount,
-    LogFormat, LogLevel, Timeout, Transport, is_variable_name,
+    Address, ByteSize, CongestionControl, CopiesShort, CopyCount, DiscoveryMode, Durability, Engine,
+    HeadSize, HeaderCount, LogFormat, LogLevel, Timeout, Transport, is_variable_name,
 };
 pub use written::{Show, template};
 

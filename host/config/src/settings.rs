@@ -17,8 +17,8 @@ use numax_policy::toml_report::Issue;
 use numax_snapshots::{AwsVariables, Location};
 
 use crate::values::{
-    Address, ByteSize, CopiesShort, CopyCount, DiscoveryMode, Durability, Engine, HeadSize, HeaderCount,
-    LogFormat, LogLevel, Shape, Timeout, Transport,
+    Address, ByteSize, CongestionControl, CopiesShort, CopyCount, DiscoveryMode, Durability, Engine,
+    HeadSize, HeaderCount, LogFormat, LogLevel, Shape, Timeout, Transport,
 };
 use crate::{ConfigError, ModuleConfig, Setting, Source};
 
@@ -177,6 +177,9 @@ settings! {
     cluster: Option<ClusterName>, ["network", "cluster", "NX_CLUSTER", "--cluster", "NAME"];
     /// Transport for peer connections: both, quic, tcp
     transport: Transport = "both", ["network", "transport", "NX_TRANSPORT", "--transport", "WHICH"];
+    /// Congestion control for what this node sends over QUIC; bbr is faster with packet loss, but starves other traffic: cubic, bbr
+    congestion_control: CongestionControl = "cubic",
+        ["network", "congestion_control", "NX_CONGESTION_CONTROL", "--congestion-control", "WHICH"];
     /// Address of a peer to connect to (repeatable)
     peers: Vec<PeerAddr>, ["network", "peers", "NX_PEERS", "--peer", "[NODEID@]ADDR"];
     /// Comma-separated ids of the nodes allowed as peers; if unset, any node with a certificate from the cluster CA

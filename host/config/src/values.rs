@@ -315,6 +315,16 @@ words! {
 }
 
 words! {
+    /// How QUIC decides how fast to send.
+    CongestionControl {
+        /// Cubic, the default.
+        Cubic = "cubic",
+        /// BBR.
+        Bbr = "bbr",
+    }
+}
+
+words! {
     /// A storage engine.
     Engine {
         /// redb, the default.

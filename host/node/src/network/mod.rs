@@ -3,7 +3,7 @@
 pub(crate) mod added_peers;
 mod discovery;
 
-use numax_config::{NodeConfig, Transport};
+use numax_config::{CongestionControl, NodeConfig, Transport};
 use numax_net::{ClusterName, Net, NetConfig, NetEvents, NetHandle, Protocol};
 use numax_tasks::spawn_blocking;
 use tokio::sync::watch::Receiver;
@@ -44,6 +44,7 @@ fn start_blocking(in_force: Receiver<NodeConfig>) -> Result<(NetHandle, NetEvent
         Transport::Quic => Some(Protocol::Quic),
         Transport::Tcp => Some(Protocol::Tcp),
     };
+    settings.transport.uses_bbr = config.congestion_control.value == CongestionControl::Bbr;
     let (net, events) = Net::start(settings)?;
     let seeks = !sources.is_empty();
     sources.into_iter().for_each(|source| net.discover(source));

@@ -21,6 +21,7 @@ voters        = ["one", "two", "three"]
 advertise = "a.example:9000"
 cluster = "shop"
 transport = "tcp"
+congestion_control = "bbr"
 [tls]
 cert = "node.pem"
 key  = "/abs/key.pem"
@@ -160,6 +161,7 @@ fn samples(key: &Key) -> [&'static str; 3] {
     match key.value {
         "NAME" => ["a", "b", "c"],
         "NETWORKS" => ["127.0.0.1", "10.0.0.0/8", "fd00::/8"],
+        "WHICH" if key.name == "congestion_control" => ["bbr", "cubic", "bbr"],
         "WHICH" => ["quic", "tcp", "both"],
         "MODE" => ["mdns", "file", "bootstrap"],
         "ADDR" | "[NODEID@]ADDR" | "HOST:PORT" | "IP:PORT" => ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"],

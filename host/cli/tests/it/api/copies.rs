@@ -112,3 +112,17 @@ fn impossible_copies_are_reported() {
     let error = site.numax("run command.wasm").err;
     assert!(error.contains("storage.copies") && error.contains("command.policy.toml"), "{error}");
 }
+
+#[test]
+fn nodes_with_different_congestion_control_confirm_each_others_writes() {
+    let site = Site::new();
+    let flags = "--listen 127.0.0.1:0 --transport quic --copies 2 --copies-wait 2m";
+    let a = site.serve("a", &format!("{flags} --congestion-control bbr"));
+    let b = site.serve("b", &format!("{flags} --peer {}", a.listener("cluster")));
+    for node in [&a, &b] {
+        until("the node is ready", || node.call("GET ready", "").status == 200);
+        until_available(node, 2);
+        node.call("PUT keys/note", REGISTER).expect(204, "");
+    }
+    site.numax("serve --data c --congestion-control reno").expect(2, &["cubic", "bbr"]);
+}

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use quinn::congestion::BbrConfig;
 use quinn::{IdleTimeout, ServerConfig, TransportConfig, VarInt};
 
 use crate::TransportSettings;
@@ -37,6 +38,9 @@ impl TransportSettings {
         config.receive_window(VarInt::from_u32(CONNECTION_WINDOW));
         config.send_window(u64::from(CONNECTION_WINDOW));
         config.datagram_receive_buffer_size(None);
+        if self.uses_bbr {
+            config.congestion_controller_factory(Arc::new(BbrConfig::default()));
+        }
         Arc::new(config)
     }
 }
