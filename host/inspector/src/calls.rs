@@ -37,6 +37,8 @@ pub(crate) enum Request {
     RemovedUploads(Vec<crate::wire_upload::Upload>),
     /// Returns the current and former members that have this name, or an id that starts with it.
     Named(String),
+    /// Returns what the peer has recorded about the nodes with these ids.
+    Recorded(Vec<String>),
 }
 
 /// The messages that the cluster's task has to send.

@@ -34,9 +34,8 @@ impl Inspector {
     /// Like [`catch_up_with_all`](Self::catch_up_with_all), but asks all nodes at once. Returns the name of each node that failed,
     /// and the reason. It leaves out finished commands, whose batches their peers have.
     pub async fn catch_up_with_reachable(&self) -> Vec<(String, String)> {
-        let (mut nodes, known) = (self.other_nodes(), self.node.known_nodes.all());
-        nodes.retain(|node, _| known.get(node).is_none_or(Entry::serves));
-        let attempts = nodes.into_iter().map(|(node, addresses)| async move {
+        self.learn_finished_commands().await;
+        let attempts = self.awaited_nodes().into_iter().map(|(node, addresses)| async move {
             let result = match self.catch_up_with(node, &addresses).await {
                 Err(reason) if reason == UNKNOWN_REQUEST => self.catch_up_by_counts(node).await,
                 result => result,
@@ -73,6 +72,13 @@ impl Inspector {
             nodes.entry(origin.node).or_default();
         }
         nodes.retain(|node, _| *node != self.node.replica.node() && !self.is_retired(*node));
+        nodes
+    }
+
+    /// The same without finished commands.
+    pub(crate) fn awaited_nodes(&self) -> BTreeMap<NodeId, Vec<String>> {
+        let (mut nodes, known) = (self.other_nodes(), self.node.known_nodes.all());
+        nodes.retain(|node, _| known.get(node).is_none_or(Entry::serves));
         nodes
     }
 

@@ -1,19 +1,24 @@
 //! Asks the peers which nodes they remember. A node that has joined late has never seen the members that were lost before.
 
 use std::collections::BTreeMap;
+use std::sync::Weak;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use numax_crdt::NodeId;
+use numax_runtime::PeerState;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::Inspector;
 use crate::calls::Request;
-use crate::known_nodes::KnownNodes;
+use crate::known_nodes::{Entry, KnownNodes};
 
 /// A peer that takes longer is left out. It may be the lost node itself.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The time between two calls of [`Inspector::learn_finished_commands`] in the background.
+const LEARN_INTERVAL: Duration = Duration::from_secs(10);
 
 /// What a node remembers of another. It has the form of an entry in `known-nodes.json`.
 #[derive(Default, Serialize, Deserialize)]
@@ -50,6 +55,43 @@ impl Inspector {
             .flatten()
             .filter_map(|(id, seen)| Some((id.parse().ok()?, seen)))
             .collect()
+    }
+
+    /// Asks the peers about absent nodes without a known address, which may be commands whose end this node has missed.
+    pub(crate) async fn learn_finished_commands(&self) {
+        let (mut doubtful, known) = (self.awaited_nodes(), &self.node.known_nodes);
+        doubtful.retain(|_, addresses| addresses.is_empty());
+        for peer in self.node.bus.peers().iter().filter(|peer| peer.state == PeerState::Alive) {
+            doubtful.remove(&peer.id);
+        }
+        if doubtful.is_empty() {
+            return;
+        }
+        let ask = |peer| {
+            let request = Request::Recorded(doubtful.keys().map(NodeId::to_string).collect());
+            self.calls.call::<BTreeMap<String, Entry>>(peer, request, REPLY_TIMEOUT)
+        };
+        let replies =
+            Vec::from_iter(join_all(self.linked().into_iter().map(ask)).await.into_iter().flatten());
+        for id in doubtful.into_keys() {
+            let entries = replies.iter().filter_map(|reply| reply.get(&id.to_string()));
+            known.note_if_finished(id, &Vec::from_iter(entries));
+        }
+    }
+
+    /// Keeps deployments and the recovery of locks from waiting for finished commands, until the inspector is dropped.
+    pub async fn keep_learning_finished_commands(inspector: Weak<Self>) {
+        loop {
+            tokio::time::sleep(LEARN_INTERVAL).await;
+            let Some(inspector) = inspector.upgrade() else { return };
+            inspector.learn_finished_commands().await;
+        }
+    }
+
+    /// The reply to [`Request::Recorded`].
+    pub(crate) fn recorded(&self, ids: &[String]) -> BTreeMap<String, Entry> {
+        let mut known = self.node.known_nodes.all();
+        ids.iter().filter_map(|id| Some((id.clone(), known.remove(&id.parse().ok()?)?))).collect()
     }
 
     /// The reply to [`Request::Named`].

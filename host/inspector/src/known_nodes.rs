@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use numax_crdt::NodeId;
 use numax_introspect::KnownNode;
-use numax_introspect::format::now_ms;
+use numax_introspect::format::{now_ms, printable};
 use numax_net::NetHandle;
 use numax_snapshots::facts::Member;
 use numax_store_tools::state_file;
@@ -28,7 +28,7 @@ const MAX_NODES: usize = 1_000;
 pub struct Entry {
     /// Its configured name.
     pub name: String,
-    /// Where it was reached.
+    /// Where it was reached. They stay if the node later runs without a listener, as a command on its datastore does.
     pub addresses: Vec<String>,
     /// When membership last had news of the node, in Unix milliseconds.
     seen_ms: u64,
@@ -132,9 +132,11 @@ impl KnownNodes {
     pub fn note(&self, id: NodeId, name: &str, addresses: &[String], has_left: bool) {
         self.revoked.lock().remove(&id);
         let mut nodes = self.nodes.lock();
+        let earlier = nodes.get(&id).filter(|_| addresses.is_empty());
+        let addresses = earlier.map_or(addresses, |old| &old.addresses).to_vec();
         let entry = Entry {
             name: name.to_owned(),
-            addresses: addresses.to_vec(),
+            addresses: addresses.clone(),
             seen_ms: now_ms(),
             is_present: !has_left,
         };
@@ -148,10 +150,21 @@ impl KnownNodes {
         if nodes.insert(id, entry).is_none_or(is_news) {
             self.changed.notify_one();
         }
-        if nodes.len() > MAX_NODES
-            && let Some((&least, _)) = nodes.iter().min_by_key(|(_, entry)| entry.priority())
-        {
-            nodes.remove(&least);
+        evict(&mut nodes);
+    }
+
+    /// Records that a node is a finished command, if the latest of all entries for it says so, and none has an address.
+    pub(crate) fn note_if_finished(&self, id: NodeId, of_peers: &[&Entry]) {
+        let mut nodes = self.nodes.lock();
+        let entries = of_peers.iter().copied().chain(nodes.get(&id));
+        let has_listener = entries.clone().any(|entry| !entry.addresses.is_empty());
+        let latest = entries.max_by_key(|entry| (entry.seen_ms, entry.is_present));
+        if let Some(Entry { name, seen_ms, .. }) = latest.filter(|it| !has_listener && !it.serves()) {
+            // A peer's clock may be ahead.
+            let entry = Entry { name: printable(name), seen_ms: now_ms().min(*seen_ms), ..Entry::default() };
+            nodes.insert(id, entry);
+            evict(&mut nodes);
+            self.changed.notify_one();
         }
     }
 
@@ -165,6 +178,14 @@ impl KnownNodes {
                 tracing::warn!("{error}; after a restart, former members can be named only by their ids");
             }
         }
+    }
+}
+
+fn evict(nodes: &mut BTreeMap<NodeId, Entry>) {
+    if nodes.len() > MAX_NODES
+        && let Some((&least, _)) = nodes.iter().min_by_key(|(_, entry)| entry.priority())
+    {
+        nodes.remove(&least);
     }
 }
 
@@ -195,9 +216,30 @@ mod tests {
             KnownNodes::load(folder.path()).all()[&node].serves()
         };
         assert_eq!(
-            [serves(&[], false), serves(&["10.0.0.3:9000".to_owned()], true), serves(&[], true)],
-            [true, true, false]
+            [serves(&[], false), serves(&[], true), serves(&["10.0.0.3:9000".to_owned()], true)],
+            [true, false, true]
         );
+        assert!(serves(&[], true), "a command has run on the datastore of a member");
+    }
+
+    #[test]
+    fn peers_make_a_node_a_finished_command_only_with_the_latest_news() {
+        let entry = |seen_ms, is_present| Entry { seen_ms, is_present, ..Entry::default() };
+        let listener = Entry { addresses: vec!["10.0.0.3:9000".to_owned()], ..entry(1, false) };
+        for (own, of_peers, is_finished) in [
+            (None, vec![entry(2, false)], true),
+            (Some(entry(1, true)), vec![entry(1, true), entry(2, false)], true),
+            (Some(entry(3, true)), vec![entry(2, false)], false),
+            (None, vec![entry(2, false), entry(3, true)], false),
+            (None, vec![entry(2, false), listener], false),
+            (None, vec![], false),
+        ] {
+            let (folder, node) = (tempfile::tempdir().unwrap(), NodeId([1; 32]));
+            let known = KnownNodes::load(folder.path());
+            known.nodes.lock().extend(own.map(|own| (node, own)));
+            known.note_if_finished(node, &Vec::from_iter(&of_peers));
+            assert_eq!(known.all().get(&node).is_some_and(|entry| !entry.serves()), is_finished);
+        }
     }
 
     #[test]

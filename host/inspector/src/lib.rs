@@ -326,6 +326,7 @@ impl Inspector {
             Request::RemovedUploads(uploads) => Ok(json!(self.removed_here(&uploads).await?)),
             Request::Heads => Ok(json!(self.own_heads().await?)),
             Request::Named(text) => Ok(json!(self.named(&text))),
+            Request::Recorded(ids) => Ok(json!(self.recorded(&ids))),
             Request::Stores(batches) => self.stores(&batches).await.map(Value::Bool),
         }
     }

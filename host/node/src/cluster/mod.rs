@@ -116,6 +116,7 @@ impl ClusterHandle {
             known_nodes,
             meters: meters.clone(),
         });
+        net.spawn(Inspector::keep_learning_finished_commands(Arc::downgrade(&inspector)));
         claims.compare_clocks_through(&inspector);
         claims.follow_members(&inspector, bus);
         let driver = Driver::new(

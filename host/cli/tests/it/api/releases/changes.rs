@@ -93,15 +93,23 @@ fn a_finished_command_holds_up_neither_a_deployment_nor_an_undo() {
     let site = site();
     let a = start(&site, "a", None, "");
     let peer = a.listener("cluster");
+    site.numax("run --data c --print-gcounter k").expect(0, &[]);
+    site.numax("set k 1 --family counters --data c").expect(0, &[]);
     site.numax(&format!("run --data c --peer {peer} --print-gcounter k --settle-for 1s")).expect(0, &[]);
     until("the command has left", || a.get("peers")[0]["state"] == "left");
     let summary = deploy(&site, DEPLOY, "1");
     assert!(summary.contains("on 1 of 1 node") && !summary.contains("unreachable"), "{summary}");
 
-    let from = numax_store_tools::names::time(numax_introspect::format::now_ms());
-    site.numax("set shop:stock 5 --family pn-counters --data a").expect(0, &[]);
-    let undone = site.numax(&format!("undo --from {from} --prefix shop: --yes --data a")).expect(0, &[]);
-    assert!(undone.out.contains("restored 1 entry"), "{}", undone.out);
+    let undo_on = |node: &str| {
+        let from = numax_store_tools::names::time(numax_introspect::format::now_ms());
+        site.numax(&format!("set {node}:stock 5 --family pn-counters --data {node}")).expect(0, &[]);
+        let undone = site.numax(&format!("undo --from {from} --prefix {node}: --yes --data {node}"));
+        assert!(undone.expect(0, &[]).out.contains("restored 1 entry"));
+    };
+    undo_on("a");
+    // This node has the command's write, but has never met the command.
+    let _b = start(&site, "b", Some(&a), "");
+    undo_on("b");
 }
 
 #[test]
