@@ -37,6 +37,8 @@ function* pairs(get, within, show = value) {
 function unpacked({ index, values, next }) {
   const [items, entries, { buffer }] = [JSON.parse(index), [], values];
   for (let i = 0, start = 0; i < items.length; i += 2) entries.push([items[i], new Value(buffer.slice(start, (start = items[i + 1])))]);
+  // Frees the page now. The garbage collector would let many of them pile up.
+  buffer.transfer?.(0);
   return { entries, next };
 }
 

@@ -9821,7 +9821,7 @@ pub mod numax {
             pub enum PackedRows {
                 /// A JSON array with one object for each row. A real has a fraction or an exponent, and an integer has neither.
                 Json(_rt::String),
-                /// A result with bytes, an infinite real, an integer beyond ±(2^53-1), two columns of one name, or very long column names.
+                /// A result with bytes, an infinite real, an integer beyond ±(2^53-1), two columns of one name, or much text for each cell.
                 Rows(Rows),
             }
             impl ::core::fmt::Debug for PackedRows {

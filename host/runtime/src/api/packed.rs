@@ -1,6 +1,7 @@
 //! Results in one piece. An interpreter parses one JSON text much faster than its bindings convert each value.
 
 use std::collections::HashSet;
+use std::io;
 
 use bytes::Bytes;
 use numax_sql::{Answer, Value};
@@ -9,17 +10,41 @@ use serde::ser::{Error as _, Serialize, Serializer};
 /// JavaScript rounds a larger integer.
 const MAX_SAFE_INTEGER: u64 = (1 << 53) - 1;
 
-/// The JSON repeats the names of the columns in each row. This bounds what that adds.
-const MAX_NAME_BYTES: usize = 4 << 20;
+/// The JSON may have this size, and [`BYTES_PER_CELL`] more for each cell. The guest holds it beside the rows that it parses, so
+/// a few long texts need less memory as ordinary rows, and no more time.
+const BASE_BYTES: usize = 64 << 10;
+const BYTES_PER_CELL: usize = 128;
 
 /// The rows as a JSON array of objects. `None` if that would lose or change anything, or would be too large.
 pub(super) fn rows(answer: &Answer) -> Option<String> {
     let Answer { columns, rows, .. } = answer;
-    let name_bytes = columns.iter().map(String::len).sum::<usize>().saturating_mul(rows.len());
-    if name_bytes > MAX_NAME_BYTES || HashSet::<&String>::from_iter(columns).len() < columns.len() {
+    if HashSet::<&String>::from_iter(columns).len() < columns.len() {
         return None;
     }
-    serde_json::to_string(&Vec::from_iter(rows.iter().map(|cells| Row { columns, cells }))).ok()
+    let mut json =
+        Bounded { bytes: Vec::new(), limit: BASE_BYTES + BYTES_PER_CELL * columns.len() * rows.len() };
+    serde_json::to_writer(&mut json, &Vec::from_iter(rows.iter().map(|cells| Row { columns, cells })))
+        .ok()?;
+    String::from_utf8(json.bytes).ok()
+}
+
+/// Fails instead of growing beyond its limit.
+struct Bounded {
+    bytes: Vec<u8>,
+    limit: usize,
+}
+
+impl io::Write for Bounded {
+    fn write(&mut self, more: &[u8]) -> io::Result<usize> {
+        match self.bytes.len() + more.len() <= self.limit {
+            true => self.bytes.write(more),
+            false => Err(io::ErrorKind::OutOfMemory.into()),
+        }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 struct Row<'a> {
@@ -84,5 +109,9 @@ mod tests {
         }
         assert_eq!(json(&["a", "a"], Vec::new()), None);
         assert_eq!(json(&[&"a".repeat(1000)], vec![vec![Value::Null]; 10_000]), None);
+        for text in ["a".repeat(1 << 20), "\u{1}".repeat(BASE_BYTES / 2)] {
+            assert_eq!(json(&["a"], vec![vec![Value::Text(text)]]), None);
+        }
+        assert!(json(&["a"], vec![vec![Value::Text("a".repeat(40))]; 10_000]).is_some());
     }
 }

@@ -90,7 +90,7 @@ type Rows struct {
 const (
 	// A JSON array with one object for each row. A real has a fraction or an exponent, and an integer has neither.
 	PackedRowsJson uint8 = 0
-	// A result with bytes, an infinite real, an integer beyond ±(2^53-1), two columns of one name, or very long column names.
+	// A result with bytes, an infinite real, an integer beyond ±(2^53-1), two columns of one name, or much text for each cell.
 	PackedRowsRows uint8 = 1
 )
 
