@@ -85,6 +85,9 @@ export const env = /* @__PURE__ */ new Proxy(
   {
     get: (_, name) => (typeof name === 'string' ? settings()[name] : undefined),
     has: (_, name) => Object.hasOwn(settings(), name),
+    defineProperty: (_, name) => {
+      throw new TypeError(`env.${String(name)} is read-only; keep the value in a variable of your own`);
+    },
     ownKeys: () => Object.keys(settings()),
     getOwnPropertyDescriptor: (_, name) => Object.getOwnPropertyDescriptor(settings(), name),
   },

@@ -48,6 +48,11 @@ test('granted calls work', async () => {
   assert.deepEqual(await handle(() => [env.SHOP_A, env.OTHER]), ['1', undefined]);
 });
 
+test('an assignment to a variable fails, and leaves it readable', async () => {
+  await assert.rejects(handle(() => (env.SHOP_A = '2')), /env.SHOP_A is read-only/);
+  assert.equal(await handle(() => env.SHOP_A), '1');
+});
+
 test('a double-quoted string is a name', async () => {
   await assert.rejects(handle(() => sql`SELECT "confirmed"`), /no such column/);
 });
