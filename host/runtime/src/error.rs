@@ -287,7 +287,7 @@ impl std::fmt::Display for ImportReport {
             ImportStatus::Functions { missing } => write!(
                 f,
                 "{name}: has no {} here; the module was made for another numax: build it again with the WIT files, or with \
-                 an SDK, of numax {}",
+                 an SDK, of numax {}, or upgrade this node",
                 missing.join(", "),
                 env!("CARGO_PKG_VERSION")
             ),

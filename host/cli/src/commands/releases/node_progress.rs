@@ -106,7 +106,7 @@ impl Waited {
 }
 
 fn failed(why: &str) -> Progress {
-    Progress::Failed(printable(why))
+    Progress::Failed(printable(&Vec::from_iter(why.lines().map(str::trim)).join(" ")))
 }
 
 fn progress(node: &ClusterNode, record: &Record, waited: Waited) -> Progress {
@@ -141,7 +141,10 @@ fn progress(node: &ClusterNode, record: &Record, waited: Waited) -> Progress {
         }
         (None, None) => without_release(node, waited),
         (Some(pending), _) if pending.has_failed() => {
-            failed(pending.trouble.as_deref().unwrap_or("see `numax status` there"))
+            let why = pending.trouble.as_deref().unwrap_or("see `numax status` there");
+            // An older node advises only to build the module again.
+            let lacks_import = why.contains("made for another numax") && !why.contains("upgrade");
+            failed(&format!("{why}{}", if lacks_import { ", or upgrade this node" } else { "" }))
         }
         (Some(pending), _) if waited.total < ROLLOUT_LIMIT => Progress::Working(printable(&pending.state)),
         (Some(pending), _) => failed(&format!(
@@ -214,6 +217,8 @@ mod tests {
             transport: transport.map(str::to_owned),
             ..ClusterNode::default()
         };
+        let trouble = "2 imports:\n  made for another numax";
+        let older = json!({ "app": { "pending": { "release": 2, "state": "failed", "trouble": trouble } } });
         let full =
             ClusterNode { storage_trouble: Some("its disk is full".to_owned()), ..reporting(json!({})) };
         for (node, lacks_release, at_first, at_last) in [
@@ -239,6 +244,7 @@ mod tests {
             ),
             (reporting(pending("compiling")), false, "compiling", "failed: it is still compiling"),
             (reporting(pending("failed")), false, "no KEY", "no KEY"),
+            (reporting(older), false, "2 imports: made for", "another numax, or upgrade this node"),
             (reporting(switched("failing")), false, "waiting", "failed: the new version is failing: trap"),
             (reporting(switched("stopped")), false, "is stopped", "is stopped"),
             (reporting(switched("running")), false, "switched", "switched"),
