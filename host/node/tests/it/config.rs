@@ -142,7 +142,7 @@ fn the_file_knows_every_setting() {
     assert_eq!(config.tls_cert.value, Some(folder.path().join("node.pem")));
     assert_eq!(config.tls_key.value, Some(PathBuf::from("/abs/key.pem")));
     assert_eq!(config.datastore.value, folder.path().join("data"));
-    assert_eq!(config.datastore.source, Source::File { path: file, line: 18 });
+    assert_eq!(config.datastore.source, Source::File { path: file, line: 19 });
     assert_eq!(config.durability.value, Durability::Fsync);
     assert_eq!(config.snapshot_dir.value, Some(Location::Folder(folder.path().join("snapshots"))));
     assert_eq!(config.allowed_peers.value, Some(Vec::new()));

@@ -93,8 +93,9 @@ fn a_finished_command_holds_up_neither_a_deployment_nor_an_undo() {
     let site = site();
     let a = start(&site, "a", None, "");
     let peer = a.listener("cluster");
-    site.numax("run --data c --print-gcounter k").expect(0, &[]);
-    site.numax("set k 1 --family counters --data c").expect(0, &[]);
+    let alone = site.serve("c", "");
+    site.numax("set k 1 --family pn-counters --data c").expect(0, &[]);
+    drop(alone);
     site.numax(&format!("run --data c --peer {peer} --print-gcounter k --settle-for 1s")).expect(0, &[]);
     until("the command has left", || a.get("peers")[0]["state"] == "left");
     let summary = deploy(&site, DEPLOY, "1");
