@@ -75,7 +75,7 @@ impl Inspector {
         nodes
     }
 
-    /// The same without finished commands.
+    /// The other nodes and their addresses, without finished commands.
     pub(crate) fn awaited_nodes(&self) -> BTreeMap<NodeId, Vec<String>> {
         let (mut nodes, known) = (self.other_nodes(), self.node.known_nodes.all());
         nodes.retain(|node, _| known.get(node).is_none_or(Entry::serves));
