@@ -40,7 +40,7 @@ impl Inner {
         drop(machine);
         effects.times.drain(..).for_each(|(task, at)| self.plan(task, Some(at)));
         if is_task {
-            self.changed.notify_all();
+            self.machine.notify_all();
         }
         effects
     }
@@ -87,19 +87,12 @@ impl Inner {
     pub(super) fn flush_and_wait(&self) {
         let before = self.machine.lock().flushes();
         self.step(Event::Hurry);
-        self.changed.wait_while_for(
-            &mut self.machine.lock(),
-            |machine| machine.flushes() == before,
-            PATIENCE,
-        );
+        self.machine.wait_while(PATIENCE, |machine| machine.flushes() == before);
     }
 
     /// Waits until the machine takes requests.
     pub(super) fn wait_for_room(&self) {
-        let mut machine = self.machine.lock();
-        while machine.is_full() {
-            self.changed.wait_for(&mut machine, PATIENCE);
-        }
+        while self.machine.wait_while(PATIENCE, |machine| machine.is_full()) {}
     }
 }
 

@@ -14,10 +14,11 @@ mod handover;
 mod hold;
 mod keeper;
 mod meters;
+mod monitor;
 mod queue;
 mod state;
 
-use parking_lot::{Condvar, Mutex};
+use parking_lot::Mutex;
 use std::{
     fs::File,
     sync::{
@@ -49,6 +50,7 @@ use crate::{
 pub use files::{DirLock, engine_of, lock};
 pub use follow::{Moment, Paused};
 pub use meters::{AppliedMeters, Meters};
+use monitor::Monitor;
 use queue::Queue;
 
 /// How much is committed at the configured durability.
@@ -69,9 +71,8 @@ pub struct Replica {
 }
 
 struct Inner {
-    machine: Mutex<Machine>,
-    /// A task has begun or ended.
-    changed: Condvar,
+    /// Notified when a task has begun or ended.
+    machine: Monitor<Machine>,
     started: Instant,
     /// The times of the tasks, for their threads.
     syncs: Sender<Option<u64>>,
@@ -153,7 +154,6 @@ impl Replica {
             trouble: Mutex::default(),
             refusals_for_space: AtomicU64::new(0),
             clocks: Mutex::default(),
-            changed: Condvar::new(),
             started: Instant::now(),
             syncs,
             flushes,
@@ -162,7 +162,7 @@ impl Replica {
             applied: broadcast::Sender::new(config.notice_capacity.max(1)),
             long_jobs: Mutex::default(),
             closed: watch::Sender::new(None),
-            machine: Mutex::new(Machine::new(core)),
+            machine: Monitor::new(Machine::new(core)),
             config,
         });
         // With a long log the machine is full from the start, and no request would bring its first step.

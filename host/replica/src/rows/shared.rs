@@ -2,7 +2,7 @@
 
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::sync::{
-    Arc,
+    self, Arc, PoisonError,
     atomic::{AtomicBool, AtomicU64, Ordering},
 };
 
@@ -29,7 +29,8 @@ const CACHE_CHUNK: usize = 256;
 /// Committed rows of a datastore.
 pub(crate) struct Shared {
     engine: RwLock<Arc<dyn KvBackend>>,
-    state: RwLock<State>,
+    /// Not parking_lot's lock, which would make the committer yield the processor to wait for a reader.
+    state: sync::RwLock<State>,
     leases: Leases,
     /// The version vector that peers see.
     advertised: RwLock<VersionVector>,
@@ -78,7 +79,7 @@ impl Shared {
         let places = config.has_bug(Planted::SamePlace).then(|| Places::new(0));
         Self {
             engine: RwLock::new(engine),
-            state: RwLock::new(state),
+            state: sync::RwLock::new(state),
             leases: Leases::default(),
             advertised: RwLock::default(),
             rows_in_transfer: RwLock::default(),
@@ -151,12 +152,12 @@ impl Shared {
         std::mem::replace(&mut *self.engine.write(), engine)
     }
 
-    pub(crate) fn state(&self) -> RwLockReadGuard<'_, State> {
-        self.state.read()
+    pub(crate) fn state(&self) -> sync::RwLockReadGuard<'_, State> {
+        self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn state_mut(&self) -> RwLockWriteGuard<'_, State> {
-        self.state.write()
+    pub(crate) fn state_mut(&self) -> sync::RwLockWriteGuard<'_, State> {
+        self.state.write().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn advertised(&self) -> RwLockReadGuard<'_, VersionVector> {
