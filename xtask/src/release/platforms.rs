@@ -32,7 +32,7 @@ pub fn check(options: &Options) -> Result<()> {
         }
     }
     // The `cc` crate reads these only when it cross-compiles.
-    check.envs(["TARGET_CC", "TARGET_CC_MASM_ASM", "TARGET_AR"].map(|name| (name, &no_cc)));
+    check.envs(["TARGET_CC", "TARGET_CXX", "TARGET_CC_MASM_ASM", "TARGET_AR"].map(|name| (name, &no_cc)));
     // A flag of its own keeps a later build from using the empty archives.
     check.env("RUSTFLAGS", "--cfg=check_only");
     shell::run(check.args(["--config", "profile.dev.opt-level=0"]).env("CARGO_INCREMENTAL", "0"))
