@@ -40,8 +40,9 @@ pub fn run([old, new]: [&Path; 2], guest: &Path, home: &Path) -> Result<()> {
     let early = export(&source)?;
     stop(&mut source)?;
     // After a restore no running node has the data in its log, so late nodes need a state transfer.
-    numax(&first, &["snapshot", "create"])?;
+    // In 3bec7056, `snapshot create --data` needs a stopped node.
     stop(&mut first)?;
+    numax(&first, &["snapshot", "create"])?;
     numax(&first, &["snapshot", "restore", "latest"])?;
     first.start()?;
     first.ready()?;
