@@ -89,11 +89,6 @@ impl App {
     }
 }
 
-/// The counters of a node of any version.
-pub fn counters(node: &Node) -> Result<Counters> {
-    Counters::parse(&numax(node, &["export", "--family", "counters"])?)
-}
-
 /// Checks the output of `numax keys __nx/jobs`, which also lists the leftovers of jobs. Only finished keys may have a row.
 pub fn check_no_rows(listing: &str, counters: &Counters) -> Result<()> {
     let (marks, rows): (Vec<_>, Vec<_>) = listing.lines().partition(|line| line.contains(" __nx/jobs-done/"));
@@ -116,6 +111,10 @@ pub fn stop(node: &mut Node) -> Result<()> {
 /// Runs a command on a node, and returns its output.
 pub fn numax(node: &Node, arguments: &[&str]) -> Result<String> {
     shell::output(shell::program(&node.numax).args(arguments).arg("--data").arg(&node.data))
+}
+
+fn counters(node: &Node) -> Result<Counters> {
+    Counters::parse(&numax(node, &["export", "--family", "counters"])?)
 }
 
 fn drained_counters(nodes: &[Node]) -> Result<Counters> {

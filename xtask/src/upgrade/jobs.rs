@@ -79,6 +79,8 @@ fn restart(node: &mut Node, program: &Path, module: &Path) -> Result<()> {
 
 /// Waits until each node has the counters of so many requests. A request's jobs are in the same batch as its counter.
 fn await_requests(nodes: &[Node], count: usize) -> Result<()> {
-    let has_all = |node| Ok(app::counters(node)?.requests.len() == count);
+    // 3bec7056 has no `numax export`.
+    let list = ["keys", "enqueued:", "--family", "counters"];
+    let has_all = |node| Ok(app::numax(node, &list)?.lines().count() == count);
     nodes.iter().try_for_each(|node| until(node, "store the jobs", || has_all(node)))
 }
