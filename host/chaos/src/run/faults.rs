@@ -39,11 +39,11 @@ impl Test<'_> {
             sleep_until((origin + fault.start).into()).await;
             self.inject(fault).await?;
         }
-        self.phase.set(Phase::Healing);
+        self.enter(Phase::Healing);
         self.cluster.recover().await.map_err(|why| Failure::new(FailureKind::Cluster, why))?;
         sleep(GRACE).await;
         self.successes_at_healing.set(self.proxy.requests().module_successes);
-        self.phase.set(Phase::Healed);
+        self.enter(Phase::Healed);
         if options.command.is_empty() && self.has_met_fault() {
             // The verdict comes after the final checks, which may find more.
             let _ = timeout(REQUEST_TIMEOUT, until(|| self.has_succeeded_since_healing())).await;
@@ -57,7 +57,7 @@ impl Test<'_> {
         if matches!(kind, FaultKind::Kill | FaultKind::Pause | FaultKind::Cut) {
             self.aim(node, length).await?;
         }
-        self.phase.set(Phase::Faults);
+        self.enter(Phase::Faults);
         self.report.borrow_mut().faults.push(Injected {
             kind,
             node: kind.has_node().then(|| node_name(node)),

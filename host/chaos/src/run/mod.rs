@@ -23,8 +23,9 @@ use numax_introspect::format::{counted, now_ms};
 use numax_os::children::FolderGuard;
 use numax_policy::Policy;
 use tokio::net::TcpListener;
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::cluster::{Cluster, NodeProgram};
 use crate::proxy::Proxy;
@@ -93,6 +94,8 @@ struct Test<'a> {
     cluster: Cluster,
     proxy: Proxy,
     phase: Cell<Phase>,
+    /// Signals the start of a phase or a fault.
+    entered: Notify,
     /// When the cluster was ready. The times in the report count from here.
     began: Cell<Instant>,
     /// When the schedule ends, once it has begun.
@@ -110,7 +113,8 @@ struct Test<'a> {
     report: RefCell<Report>,
 }
 
-/// Runs a test, with the proxy on `listener`. `interrupt` ends it early, and `show` is called ten times a second.
+/// Runs a test, with the proxy on `listener`. `interrupt` ends it early. `show` is called ten times a second, and when a phase
+/// or a fault begins.
 ///
 /// No process is left when it returns. The temporary folder is left only if the report names it.
 pub async fn run(
@@ -141,7 +145,7 @@ async fn in_new_folder(
     let progress = async {
         loop {
             show(test.progress());
-            sleep(PROGRESS_INTERVAL).await;
+            let _ = timeout(PROGRESS_INTERVAL, test.entered.notified()).await;
         }
     };
     let result = tokio::select! {
@@ -182,6 +186,7 @@ impl<'a> Test<'a> {
             cluster: Cluster::new(options.program.clone(), options.nodes, folder).await?,
             proxy: Proxy::new(options.nodes).with_files(options.files.clone()),
             phase: Cell::new(Phase::Starting),
+            entered: Notify::new(),
             began: Cell::new(Instant::now()),
             deadline: Cell::new(None),
             has_written: Cell::new(false),
@@ -198,7 +203,7 @@ impl<'a> Test<'a> {
         self.cluster.recover().await.map_err(|why| Failure::new(FailureKind::Cluster, why))?;
         self.began.set(Instant::now());
         self.report.borrow_mut().started_ms = Some(now_ms());
-        self.phase.set(Phase::Quiet);
+        self.enter(Phase::Quiet);
         let exercise = async { tokio::try_join!(self.repeat_command(), self.inject_faults()).map(drop) };
         let result = tokio::select! {
             result = exercise => result,
@@ -207,7 +212,7 @@ impl<'a> Test<'a> {
         if let Err(failure) = result {
             return Err(self.with_cause(failure).await);
         }
-        self.phase.set(Phase::Checking);
+        self.enter(Phase::Checking);
         self.final_checks().await?;
         self.check_jobs().await?;
         if !self.has_met_fault() {
@@ -218,6 +223,12 @@ impl<'a> Test<'a> {
             return Err(self.no_success("after the cluster had healed"));
         }
         self.require_rows()
+    }
+
+    /// Begins a phase, and has the progress shown at once. A phase or a fault may end before the next regular update.
+    fn enter(&self, phase: Phase) {
+        self.phase.set(phase);
+        self.entered.notify_one();
     }
 
     fn has_met_fault(&self) -> bool {

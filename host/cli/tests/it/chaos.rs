@@ -223,7 +223,10 @@ fn an_app_passes_the_faults_that_it_withstands() {
     let Some(app) = App::new(&format!("[checks]\n{ADDED_TWICE}")) else { return };
     // The background process must end with its run.
     let script = format!("sleep 600 & {LOAD}");
-    let out = app.run("--for 6s --faults kill,pause,cut,delay,lose,drop --json", &script).expect(0, &[]).out;
+    // The log names every phase, however short it is.
+    let phases = ["first run to end", "\nhealing", "the command after healing", "comparing the nodes"];
+    let flags = "--for 6s --faults kill,pause,cut,delay,lose,drop --json";
+    let out = app.run(flags, &script).expect(0, &phases).out;
     let report: Value = serde_json::from_str(&out).unwrap();
     assert_eq!((&report["outcome"], &report["kept"]), (&json!("passed"), &Value::Null));
     assert_eq!(report["faults"].as_array().unwrap().len(), 6, "{out}");

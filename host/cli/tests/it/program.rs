@@ -49,7 +49,7 @@ impl Ended {
     pub fn expect(self, code: i32, words: &[&str]) -> Self {
         assert_eq!(self.code, Some(code), "stdout:\n{}\nstderr:\n{}", self.out, self.err);
         for word in words {
-            assert!(self.err.contains(word), "{word:?} is not in:\n{}", self.err);
+            assert!(self.err.contains(word), "{word:?} is not in:\n{}\nstdout:\n{}", self.err, self.out);
         }
         for inside in ["panicked", "backtrace", "RUST_BACKTRACE"] {
             assert!(!self.err.contains(inside), "{}", self.err);
