@@ -2,16 +2,12 @@
 
 use std::fs;
 
-use super::{RELEASES, unpack};
+use super::{RELEASES, site_with};
 use crate::api::support::{Site, until};
 
 /// A working directory with the unpacked archives, for each release that has these formats.
 fn sites(archives: &[&str]) -> impl Iterator<Item = Site> {
-    RELEASES[2..].iter().map(move |release| {
-        let site = Site::new();
-        numax_store::copy_dir(unpack(release, archives).path(), site.path()).unwrap();
-        site
-    })
+    RELEASES[2..].iter().map(move |release| site_with(release, archives))
 }
 
 fn read(site: &Site, name: &str) -> String {
