@@ -1,6 +1,6 @@
 // Accounts that start with 100, and never go below zero.
 
-import { HttpError, id, json, register, turn } from '@numax/sdk';
+import { HttpError, id, json, register, sql, turn } from '@numax/sdk';
 
 /** @typedef {{ sender: string, receiver: string, amount: number }} Transfer */
 
@@ -16,11 +16,26 @@ function move({ sender, receiver, amount }) {
 }
 
 /**
+ * The IETF's draft for this header puts the key in quotes, and many clients do not.
+ * @param {Headers} headers
+ */
+export function idempotencyKey(headers) {
+  const key = headers.get('idempotency-key')?.replace(/^"(.*)"$/, '$1');
+  if (!key || key.length > 255) throw new HttpError(400, 'the header Idempotency-Key must have 1 to 255 characters');
+  return key;
+}
+
+/**
  * @param {Transfer} transfer
- * @param {string} request the header `Idempotency-Key`
+ * @param {string} request the idempotency key
  */
 export function transferOnce(transfer, request) {
-  if (!turn.once(`transfer:${transfer.sender}:${request}`)) return { isRepeat: true };
+  const { sender, receiver, amount } = transfer;
+  if (!turn.once(`transfer:${sender}:${request}`)) {
+    const [first] = sql`SELECT receiver, amount FROM transfers WHERE sender = ${sender} AND request = ${request} ORDER BY id DESC`;
+    if (first.receiver !== receiver || first.amount !== amount) throw new HttpError(422, 'this Idempotency-Key belongs to another transfer');
+    return { isRepeat: true };
+  }
   move(transfer);
   register(`transfer:${id()}`).set(json({ ...transfer, request }));
   return { isRepeat: false };

@@ -1,7 +1,7 @@
 // A box office whose rules hold on every node. This file reads and validates the requests.
 
 import { HttpError } from '@numax/sdk';
-import { transferOnce } from './accounts.js';
+import { idempotencyKey, transferOnce } from './accounts.js';
 import { signUp } from './names.js';
 import { onPayment, takeSeat } from './seats.js';
 
@@ -25,7 +25,7 @@ const ROUTES = {
   'POST /payments': (body) => onPayment(word(body.event, 'event'), word(body.ticket, 'ticket'), word(body.payment, 'payment')),
   'POST /transfers': (body, headers) => {
     const transfer = { sender: word(body.sender, 'sender'), receiver: word(body.receiver, 'receiver'), amount: count(body.amount, 'amount') };
-    return transferOnce(transfer, word(headers.get('idempotency-key'), 'the header Idempotency-Key'));
+    return transferOnce(transfer, idempotencyKey(headers));
   },
 };
 

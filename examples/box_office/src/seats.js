@@ -42,7 +42,11 @@ function confirmHold(event, ticket, payment) {
  * @param {string} payment the id that the payment provider repeats when it retries
  */
 export function onPayment(event, ticket, payment) {
-  if (!turn.once(`payment:${payment}`, { remember: 7 * 24 * 60 * 60_000 })) return { isRepeat: true };
+  if (!turn.once(`payment:${payment}`, { remember: 7 * 24 * 60 * 60_000 })) {
+    const paid = register(`ticket:${ticket}`).get()?.json();
+    if (paid?.event !== event || paid.payment !== payment) throw new HttpError(422, 'this payment belongs to another ticket');
+    return { isRepeat: true };
+  }
   confirmHold(event, ticket, payment);
   counter('count:payments').increment(1);
   return { isRepeat: false };

@@ -45,12 +45,21 @@ test('a transfer counts once, and a refused one can be sent again', withLogs(asy
   assert.equal((await post(1, '/transfers', { ...transfer, amount: 1 }, 'third')).status, 409);
 }));
 
+test('a used key confirms no other transfer, and may stand in quotes', withLogs(async () => {
+  const transfer = { sender: 'cy', receiver: 'dee', amount: 10 };
+  assert.equal((await post(0, '/transfers', transfer, '"Key_1"')).isRepeat, false);
+  assert.equal((await post(1, '/transfers', transfer, 'Key_1')).isRepeat, true);
+  for (const other of [{ receiver: 'eve' }, { amount: 11 }]) assert.equal((await post(2, '/transfers', { ...transfer, ...other }, 'Key_1')).status, 422);
+  for (const key of [undefined, '""', 'k'.repeat(256)]) assert.equal((await post(0, '/transfers', transfer, key)).status, 400);
+}));
+
 test('an expired hold goes to the next buyer, and a paid one does not', withLogs(async () => {
   const event = 'ballet';
   await race(28, '/tickets', { event });
   const [paid, late] = await race(2, '/holds', { event, seconds: 1 });
   const payments = await race(3, '/payments', { event, ticket: paid.ticket, payment: 'one' });
   assert.deepEqual(payments.map(({ isRepeat }) => isRepeat).sort(), [false, true, true]);
+  assert.equal((await post(1, '/payments', { event, ticket: late.ticket, payment: 'one' })).status, 422);
   await eventually(async () => assert.equal((await post(2, '/tickets', { event })).status, 200));
   assert.equal((await post(1, '/payments', { event, ticket: late.ticket, payment: 'two' })).status, 410);
   assert.equal((await post(0, '/tickets', { event })).status, 409);
