@@ -42,7 +42,7 @@ async function visit(run, number) {
   await send('PUT /user', { user: { username: number % 2 ? run : run.toUpperCase() } }, [200, 409], headers);
   await send('PUT /user', { user: { email: `${run}@example.com` } }, [200, 409], headers);
   for (const slug of [`${run}-one`, `${run}-two`]) {
-    await send('POST /articles', { article: { title: slug, description: 'd', body: 'b', tagList: ['load'] } }, [201, 409], headers);
+    await send('POST /articles', { article: { title: slug, description: 'd', body: 'b', tagList: ['load'] } }, [201], headers);
     const key = randomUUID();
     const comment = () => send(`POST /articles/${slug}/comments`, { comment: { body: key } }, [201], { ...headers, 'idempotency-key': key });
     await comment();

@@ -12,6 +12,11 @@ async function api(path, body) {
   const headers = new Headers(sessionStorage.token ? { authorization: `Token ${sessionStorage.token}` } : {});
   const response = await fetch(`/api${path}`, body ? { method: 'POST', headers, body: JSON.stringify(body) } : { headers });
   const result = await response.json();
+  if (response.status === 401 && result.errors.token && sessionStorage.token) {
+    // The token has ended, and would make every request fail.
+    sessionStorage.clear();
+    void show();
+  }
   if (!response.ok) throw new Error(Object.entries(result.errors).map((entry) => entry.join(' ')).join(', '));
   byId('error').textContent = '';
   return result;

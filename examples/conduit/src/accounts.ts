@@ -2,7 +2,7 @@
 
 import { blob, expiring, id, info, map, passwords, sql, turn } from '@numax/sdk';
 import { Hono } from 'hono';
-import { type App, issueToken, signedIn } from './auth.ts';
+import { type App, issueToken, passwordVersionOf, signedIn } from './auth.ts';
 import { ApiError, readBody, text } from './input.ts';
 import { lockNames } from './names.ts';
 import { resetKey, resetMail } from './resets.ts';
@@ -24,7 +24,9 @@ function writeUser(user: string, fields: Record<string, string>): void {
   if (fields.username) map(`user:${user}`).set('handle', fields.username.toLowerCase());
 }
 
-const session = async (user: string): Promise<object> => ({ user: { ...readUser(user), token: await issueToken(user) } });
+async function session(user: string, passwordVersion: string): Promise<object> {
+  return { user: { ...readUser(user), token: await issueToken(user, passwordVersion) } };
+}
 
 const userByEmail = (email: string): string | undefined => sql<{ id: string }>`SELECT id FROM users WHERE email = ${email}`[0]?.id;
 
@@ -40,6 +42,9 @@ function hashPassword(value: unknown): string {
   return passwords.hash(password);
 }
 
+/** The fields that replace a password, and so end the user's older tokens. */
+const newPassword = (value: unknown) => ({ password: hashPassword(value), passwordVersion: id() });
+
 export const accounts = new Hono<App>();
 
 accounts.post('/users', async (c) => {
@@ -48,7 +53,7 @@ accounts.post('/users', async (c) => {
   const [user, password] = [id(), hashPassword(input.password)];
   lockNames(user, names);
   writeUser(user, { ...names, password });
-  return c.json(await session(user), 201);
+  return c.json(await session(user, ''), 201);
 });
 
 accounts.post('/users/login', async (c) => {
@@ -60,13 +65,13 @@ accounts.post('/users/login', async (c) => {
   // Without the commit, an exception would roll the count back.
   turn.commit();
   const user = userByEmail(email);
-  const hash = user && map(`user:${user}`).get('password')?.text();
-  if (!(user && hash && passwords.verify(password, hash))) throw new ApiError(401, 'credentials', 'invalid');
+  const [hash, version] = user ? map(`user:${user}`).getMany(['password', 'passwordVersion']) : [];
+  if (!(user && hash && passwords.verify(password, hash.text()))) throw new ApiError(401, 'credentials', 'invalid');
   attempts.remove();
-  return c.json(await session(user));
+  return c.json(await session(user, version?.text() ?? ''));
 });
 
-accounts.get('/user', async (c) => c.json(await session(signedIn(c))));
+accounts.get('/user', async (c) => c.json(await session(signedIn(c), c.var.passwordVersion)));
 
 accounts.put('/user', async (c) => {
   const user = signedIn(c);
@@ -74,32 +79,32 @@ accounts.put('/user', async (c) => {
   const [names, others]: Record<string, string>[] = [{}, {}];
   if ('username' in input && input.username !== current.username) names.username = text(input.username, 'username');
   if ('email' in input && input.email !== current.email) names.email = emailAddress(input.email);
-  if ('password' in input) others.password = hashPassword(input.password);
+  if ('password' in input) Object.assign(others, newPassword(input.password));
   for (const field of ['bio', 'image']) if (field in input) others[field] = input[field] ? text(input[field], field, 2000) : '';
   lockNames(user, names, current);
   writeUser(user, { ...names, ...others });
-  return c.json(await session(user));
+  return c.json(await session(user, others.passwordVersion ?? c.var.passwordVersion));
 });
 
 accounts.post('/users/forgot-password', async (c) => {
   const email = emailAddress((await readBody(c, 'user')).email);
   const user = userByEmail(email);
-  if (user) resetMail.enqueue({ user });
+  if (user) resetMail.enqueue({ user, email, passwordVersion: passwordVersionOf(user) });
   return c.body(null, 202);
 });
 
 accounts.post('/users/reset-password', async (c) => {
   const input = await readBody(c, 'user');
   const key = await resetKey(text(input.token, 'token'));
-  const user = expiring(key).get()?.text();
+  const [user, version = ''] = expiring(key).get()?.text().split(' ') ?? [];
   if (!user) throw new ApiError(422, 'token', 'is invalid or has expired');
-  const password = hashPassword(input.password);
-  // Hashing is slow, so it comes before the lock. Only the read after the lock sees every earlier use of the token.
-  turn.lock(key);
-  if (!expiring(key).get()) throw new ApiError(422, 'token', 'has already been used');
+  const fields = newPassword(input.password);
+  // Hashing is slow, so it comes before the lock. Only the read after the lock sees every earlier reset, by this token or another.
+  turn.lock(`password:${user}`);
+  if (version !== passwordVersionOf(user)) throw new ApiError(422, 'token', 'is older than the password');
   expiring(key).remove();
-  map(`user:${user}`).set('password', password);
-  return c.json(await session(user));
+  writeUser(user, fields);
+  return c.json(await session(user, fields.passwordVersion));
 });
 
 accounts.put('/user/avatar', async (c) => {
@@ -107,7 +112,7 @@ accounts.put('/user/avatar', async (c) => {
   if (!IMAGE_TYPES.includes(type) || !c.req.raw.body) throw new ApiError(422, 'avatar', `must be one of ${IMAGE_TYPES.join(', ')}`);
   await blob(`avatar:${user}`).put(c.req.raw.body, { type });
   map(`user:${user}`).set('image', `/api/avatars/${user}`);
-  return c.json(await session(user));
+  return c.json(await session(user, c.var.passwordVersion));
 });
 
 accounts.get('/avatars/:user', (c) => blob(`avatar:${c.req.param('user')}`).response(c.req.raw, { inline: true }));

@@ -4,7 +4,7 @@ import { claims, id, json, map, set, sql, turn } from '@numax/sdk';
 import { type Context, Hono } from 'hono';
 import { type App, signedIn } from './auth.ts';
 import { ApiError, type Input, count, found, readBody, text } from './input.ts';
-import { lockNames } from './names.ts';
+import { isTaken, lockNames } from './names.ts';
 import { PROFILE, type ProfileRow, toProfile } from './profiles.ts';
 
 /** The columns of an article in a list. The viewer is bound as `?1`. */
@@ -61,10 +61,11 @@ function ownArticle(c: Context<App>): Article {
   return article;
 }
 
-function slugOf(title: string): string {
-  const slug = title.toLowerCase().replace(/[^\w\u00c0-\u1fff\u3040-\ud7ff]+/g, '-').replace(/^-|-$/g, '');
-  if (!slug || slug === 'feed') throw new ApiError(422, 'title', 'cannot be used in an address');
-  return slug;
+/** The title's words. If another article or a route has those, the random end of the article's id follows them. */
+function slugOf(article: string, title: string): string {
+  const words = title.toLowerCase().replace(/[^\w\u00c0-\u1fff\u3040-\ud7ff]+/g, '-').replace(/^-|-$/g, '');
+  if (words && words !== 'feed' && !isTaken(article, 'slug', words)) return words;
+  return `${words || 'article'}-${article.slice(-10)}`;
 }
 
 /** Validates and writes a new article, or the fields that an update has. */
@@ -77,7 +78,7 @@ function save(article: string, input: Input, current?: Article): void {
   if (tagList !== undefined && !Array.isArray(tagList)) throw new ApiError(422, 'tagList', 'must be an array');
   const tags = tagList && json([...new Set(tagList.map((tag) => text(tag, 'tagList', 50)))]);
   if (fields.title === current?.title) delete fields.title;
-  if (fields.title) lockNames(article, { slug: (fields.slug = slugOf(fields.title)) }, current);
+  if (fields.title) lockNames(article, { slug: (fields.slug = slugOf(article, fields.title)) }, current);
   if (!current) fields.created = fields.updated;
   for (const [field, value] of Object.entries(fields)) map(`article:${article}`).set(field, value);
   if (tags) map(`article:${article}`).set('tags', tags);

@@ -1,22 +1,26 @@
 // Signs and checks JSON Web Tokens.
 
-import { env } from '@numax/sdk';
+import { env, map } from '@numax/sdk';
 import type { Context, MiddlewareHandler } from 'hono';
 import { sign, verify } from 'hono/jwt';
 import { ApiError } from './input.ts';
 
-/** `viewer` is the id of the signed-in user, or empty. */
-export type App = { Variables: { viewer: string } };
+/** `viewer` is the id of the signed-in user, or empty. `passwordVersion` comes from the viewer's token. */
+export type App = { Variables: { viewer: string; passwordVersion: string } };
 
 const TOKEN_SECONDS = 7 * 24 * 60 * 60;
 
-function secret(): string {
+export function secret(): string {
   if (!env.JWT_SECRET) throw new Error('JWT_SECRET is not set; start the node with --env JWT_SECRET=…');
   return env.JWT_SECRET;
 }
 
-export function issueToken(user: string): Promise<string> {
-  return sign({ sub: user, exp: Math.floor(Date.now() / 1000) + TOKEN_SECONDS }, secret(), 'HS256');
+/** Each change of the password sets a new random version, which ends the tokens of other versions. The first version is empty. */
+export const passwordVersionOf = (user: string): string => map(`user:${user}`).get('passwordVersion')?.text() ?? '';
+
+/** Pass the version that the request has proved. The stored one may have changed since. */
+export function issueToken(user: string, passwordVersion: string): Promise<string> {
+  return sign({ sub: user, passwordVersion, exp: Math.floor(Date.now() / 1000) + TOKEN_SECONDS }, secret(), 'HS256');
 }
 
 export const authenticate: MiddlewareHandler<App> = async (c, next) => {
@@ -24,7 +28,10 @@ export const authenticate: MiddlewareHandler<App> = async (c, next) => {
   const token = c.req.header('authorization')?.replace(/^(Token|Bearer) /i, '');
   const payload = token ? await verify(token, key, 'HS256').catch(() => undefined) : { sub: '' };
   if (typeof payload?.sub !== 'string') throw new ApiError(401, 'token', 'is invalid');
+  const passwordVersion = String(payload.passwordVersion ?? '');
+  if (payload.sub && passwordVersion !== passwordVersionOf(payload.sub)) throw new ApiError(401, 'token', 'is for another password');
   c.set('viewer', payload.sub);
+  c.set('passwordVersion', passwordVersion);
   await next();
 };
 

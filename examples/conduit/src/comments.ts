@@ -29,12 +29,13 @@ comments.get('/live', (c) => {
 comments.post('/', async (c) => {
   const [author, article] = [signedIn(c), requestedArticle(c).id];
   const body = text((await readBody(c, 'comment')).body, 'body', 2000);
-  const header = c.req.header('idempotency-key');
+  const header = c.req.header('idempotency-key')?.replace(/^"(.+)"$/, '$1');
   const request = header && text(header, 'Idempotency-Key');
   if (request && !turn.once(`${author}:${article}:${request}`)) {
     // A repeat gets the comment that the first request wrote.
     const [first] = sql<CommentRow>(`${COMMENTS} AND c.author = ?1 AND c.request = ?3 ORDER BY c.created DESC`, author, article, request);
-    return c.json({ comment: toComment(found(first, 'comment')) }, 201);
+    if (found(first, 'comment').body !== body) throw new ApiError(422, 'Idempotency-Key', 'belongs to another comment');
+    return c.json({ comment: toComment(first) }, 201);
   }
   // The API wants a number as the id. This one has 52 random bits.
   const comment = String(crypto.getRandomValues(new BigUint64Array(1))[0] >> 12n);

@@ -10,6 +10,7 @@ import { json } from 'node:stream/consumers';
 import { before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { isDeepStrictEqual } from 'node:util';
 import { Cluster, copyExample, numax, withLogs } from './nodes.js';
 import { openPages } from './pages.js';
 import { allShow, eventually } from './wait.js';
@@ -52,24 +53,35 @@ async function slugs(node, query, token) {
   return [articlesCount, ...articles.map(({ slug }) => slug)];
 }
 
-/** The mail service. It refuses the first e-mail to each address, so that one is retried. `sent` has the others by their keys. */
-const [sent, refused] = [new Map(), new Set()];
+/** The mail service. It delivers each key's first e-mail, but responds with 502. It refuses a retry that has another body. */
+const sent = new Map();
+const retried = new Set();
 const mailService = createServer(async (request, response) => {
+  const key = request.headers['idempotency-key'];
   const mail = await json(request);
-  response.statusCode = refused.has(mail.to) ? 200 : 503;
-  if (refused.has(mail.to)) sent.set(request.headers['idempotency-key'], mail);
-  refused.add(mail.to);
+  if (!sent.has(key)) {
+    sent.set(key, mail);
+    response.statusCode = 502;
+  } else if (isDeepStrictEqual(sent.get(key), mail)) retried.add(key);
+  else response.statusCode = 422;
   response.setHeader('connection', 'close').end();
 }).unref();
 
-/** Requests reset tokens from the first node, and waits for their e-mails. */
-async function resetTokens(email, count) {
-  for (let index = 0; index < count; index++) await api(0, 'POST /users/forgot-password', { user: { email } });
-  const mails = () => [...sent.values()].filter(({ to }) => to === email);
-  await eventually(() => assert.equal(mails().length, count));
+/** Requests a reset token for each of these users from the first node, and waits until the retries of the e-mails have succeeded. */
+async function resetTokens(usernames) {
+  const earlier = retried.size;
+  for (const name of usernames) await api(0, 'POST /users/forgot-password', { user: { email: `${name}@example.com` } });
+  await eventually(() => assert.equal(retried.size, earlier + usernames.length));
   // Batches arrive in order, so a node that has this user has the tokens.
-  await signUp(`after-${email.split('@')[0]}`);
-  return mails().map(({ text }) => text.slice(-36));
+  await signUp(`after-${usernames[0]}`);
+  return [...retried].slice(earlier).map((key) => sent.get(key).text.split(' ').at(-1));
+}
+
+/** A reset token for each race. A reset ends its user's other tokens, so each has a user of its own. */
+async function tokensForRaces(prefix) {
+  const usernames = Array.from({ length: RACES }, (_, round) => prefix + round);
+  for (const username of usernames) await signUp(username);
+  return resetTokens(usernames);
 }
 
 /** Sends one request to each node at once. A node that is down has the status 0. */
@@ -126,27 +138,26 @@ test('names that an earlier version has claimed stay taken until their owner giv
   await numax('import', fileURLToPath(new URL('conduit-with-claims.jsonl', import.meta.url)), '--data', 'a');
   await onAll(async (node) => assert.equal((await api(node, 'GET /articles/old-news')).status, 200));
   const token = await signUp('newcomer');
-  const article = async (title) => (await api(2, 'POST /articles', { token, article: { title, description: 'd', body: 'b' } })).status;
+  const article = async (title) => (await api(2, 'POST /articles', { token, article: { title, description: 'd', body: 'b' } })).article.slug;
   const attempts = async () => [
     (await register(2, 'VETERAN', 'unused@example.com')).status, (await register(2, 'unused', 'veteran@example.com')).status,
-    await article('Old news'), await article('Older news'),
+    (await article('Old news')) === 'old-news', (await article('Older news')) === 'older-news',
   ];
-  assert.deepEqual(await attempts(), [409, 409, 409, 409]);
+  assert.deepEqual(await attempts(), [409, 409, false, false]);
 
   const veteran = (await api(2, 'POST /users/login', { user: { email: 'veteran@example.com', password } })).user.token;
   assert.equal((await api(2, 'PUT /user', { token: veteran, user: { username: 'veteran' } })).status, 200);
-  assert.deepEqual(await attempts(), [409, 409, 409, 409], 'another spelling keeps the name');
+  assert.deepEqual(await attempts(), [409, 409, false, false], 'another spelling keeps the name');
   await api(2, 'PUT /user', { token: veteran, user: { username: 'retired', email: 'retired@example.com' } });
   await api(2, 'PUT /articles/old-news', { token: veteran, article: { title: 'No news' } });
   await api(2, 'DELETE /articles/older-news', { token: veteran });
-  assert.deepEqual(await attempts(), [201, 201, 201, 201]);
+  assert.deepEqual(await attempts(), [201, 201, true, true]);
 }));
 
 test('lists, search and counts follow the articles, also after a partition', withLogs(async () => {
   const [writer, reader] = [await signUp('writer'), await signUp('reader')];
   await publish(writer, 'Green tea', ['tea', 'green']);
   await publish(writer, 'Black tea', ['tea']);
-  assert.equal((await api(1, 'POST /articles', { token: reader, article: { title: 'Green  Tea!', description: 'd', body: 'b' } })).status, 409);
   assert.equal((await api(1, 'PUT /articles/green-tea', { token: reader, article: { body: 'mine' } })).status, 403);
 
   assert.equal((await api(1, 'POST /profiles/writer/follow', { token: reader })).profile.following, true);
@@ -175,6 +186,31 @@ test('lists, search and counts follow the articles, also after a partition', wit
   await eventually(async () => assert.equal((await register(2, 'alone')).status, 201));
 }));
 
+test('articles with one title get different slugs', withLogs(async () => {
+  const token = await signUp('columnist');
+  const article = { title: 'Weekly notes', description: 'd', body: 'b' };
+  const responses = await Promise.all(NODES.map((node) => api(node, 'POST /articles', { token, article })));
+  const all = responses.map((response) => response.article.slug).sort();
+  assert.deepEqual([all[0], new Set(all).size], ['weekly-notes', 3]);
+  const { slug } = await publish(token, 'Feed');
+  assert.match((await api(0, `PUT /articles/${slug}`, { token, article })).article.slug, /^weekly-notes-\w{10}$/);
+}));
+
+test('a new password ends the older session tokens and reset tokens', withLogs(async () => {
+  const allRespond = (token, status) => onAll(async (node) => assert.equal((await api(node, 'GET /user', { token })).status, status));
+  const reset = (token) => api(0, 'POST /users/reset-password', { user: { token, password: 'the second one' } });
+  const first = await signUp('careful');
+  const [older, newer] = await resetTokens(['careful', 'careful']);
+  const second = (await reset(newer)).user.token;
+  assert.equal((await reset(older)).status, 422);
+  await allRespond(first, 401);
+  await allRespond(second, 200);
+  const third = (await api(1, 'PUT /user', { token: second, user: { password } })).user.token;
+  await allRespond(second, 401);
+  await allRespond(third, 200);
+  await allRespond((await api(2, 'POST /users/login', { user: { email: 'careful@example.com', password } })).user.token, 200);
+}));
+
 test('a page on one node shows a comment that was written on another', withLogs(async (t) => {
   const { slug } = await publish(await signUp('host'), 'Live');
   const pages = await openPages(t, cluster.urls.slice(1).map((url) => `${url}/#${slug}`));
@@ -201,19 +237,19 @@ test('a comment with an Idempotency-Key is posted once, whichever nodes get it',
     const [first, ...repeats] = await Promise.all(NODES.map((node) => post(node, `key-${round}`)));
     assert.deepEqual([first.status, ...repeats], [201, first, first]);
   }
+  const repeat = (key, body) => api(2, `POST /articles/${slug}/comments`, { token, key, comment: { body } });
+  assert.deepEqual([(await repeat('"key-0"', 'key-0')).status, (await repeat('key-0', 'another text')).status], [201, 422]);
   assert.equal((await post(1, 'key-0', other)).comment.author.username, 'bystander');
   await onAll(async (node) => assert.equal((await api(node, `GET /articles/${slug}/comments`)).comments.length, RACES + 1));
 }));
 
 test('each race for a name or a reset token has exactly one winner', withLogs(async () => {
   for (let round = 0; round < RACES; round++) assert.deepEqual(await raceForName(`racer${round}`), [201, 409, 409]);
-  await signUp('forgetful');
-  for (const token of await resetTokens('forgetful@example.com', RACES)) assert.deepEqual(await raceForToken(token), [200, 422, 422]);
+  for (const token of await tokensForRaces('forgetful')) assert.deepEqual(await raceForToken(token), [200, 422, 422]);
 }));
 
 test('no race has two winners while nodes are killed', withLogs(async (t) => {
-  await signUp('unlucky');
-  const tokens = await resetTokens('unlucky@example.com', RACES);
+  const tokens = await tokensForRaces('unlucky');
   const progress = { isDone: false, kills: 0, winners: 0 };
   const killing = (async () => {
     while (!progress.isDone) {
