@@ -55,7 +55,7 @@ const CURRENT: Entry[] = [
   },
   {
     label: 'Upgrade and migrate',
-    items: ['guides/upgrading', 'guides/compatibility', 'guides/legacy', 'guides/other-hosts'],
+    items: ['guides/upgrading', 'changelog', 'guides/compatibility', 'guides/legacy', 'guides/other-hosts'],
   },
   { label: 'More guides', items: ['guides/*'] },
   {
