@@ -3270,7 +3270,7 @@ components:
           minimum: 0
         copies_wanted:
           type: integer
-          description: The highest `copies` of the node and its modules.
+          description: The highest `copies` of the node and its modules. `auto` counts as 2 if the cluster has another member.
           minimum: 0
         datastore:
           type: string

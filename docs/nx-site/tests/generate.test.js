@@ -79,7 +79,7 @@ test('the settings page has every variable and module key, and tells defaults fr
     assert.deepEqual(new Set(keys), new Set(/known here: (.+)/.exec(stderr)[1].split(', ')));
     return true;
   });
-  assert.match(markdown, /NX_DURABILITY.*Default: `"interval"`/);
+  assert.match(markdown, /NX_DURABILITY.*Default: `"fsync"`/);
   assert.match(markdown, /NX_LISTEN.*Format: `"ADDR"`/);
   assert.throws(() => settingRows('# another format\n', ''), /cannot read a setting/);
 });

@@ -1,7 +1,7 @@
 //! What comes in and what goes out.
 
 use bytes::Bytes;
-use numax_crdt::{Ask, Dot, NodeId, Read, Told, TransferState, VersionVector};
+use numax_crdt::{Ask, CopyCount, Dot, NodeId, Read, Told, TransferState, VersionVector};
 use numax_wire::{Hello, Message, WireError};
 
 pub use numax_swim::Millis;
@@ -17,9 +17,9 @@ pub struct CopyRequest {
     pub id: u64,
     /// Batches that are durable here. Each stands for its dependencies too.
     pub batches: VersionVector,
-    /// How many nodes must store them, including this one.
-    pub copies: usize,
-    /// How long to wait. The timeout is checked every 200 ms.
+    /// How many nodes must store them.
+    pub copies: CopyCount,
+    /// How long to wait. A wait for a number of nodes can take 200 ms longer.
     pub timeout_ms: u64,
 }
 
@@ -179,7 +179,7 @@ pub enum Effect {
         /// What it says.
         payload: Bytes,
     },
-    /// A [`CopyRequest`] has enough copies, or has timed out.
+    /// A [`CopyRequest`] has enough copies, has timed out, or has no peer left to wait for.
     Copied {
         /// Its id.
         request: u64,

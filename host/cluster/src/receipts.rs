@@ -8,8 +8,26 @@ use numax_crdt::VersionVector;
 pub(crate) struct PeerCopy {
     pub(crate) requested: VersionVector,
     pub(crate) stored: VersionVector,
-    /// Until when the peer is expected to confirm new batches.
-    pub(crate) available_until: Millis,
+    /// Until when the peer is expected to confirm new batches. None before its first receipt.
+    pub(crate) available_until: Option<Millis>,
+    pub(crate) overdue: Option<Overdue>,
+}
+
+impl PeerCopy {
+    /// Whether the peer has recently said that it can store batches.
+    pub(crate) fn is_available(&self, now: Millis) -> bool {
+        self.available_until.is_some_and(|until| until > now)
+    }
+}
+
+/// What a peer must confirm after it has missed a deadline.
+#[derive(Debug)]
+pub(crate) struct Overdue {
+    pub(crate) batches: VersionVector,
+    /// When the peer was first asked for these batches.
+    pub(crate) asked: Millis,
+    /// The timeout that it has missed.
+    pub(crate) timeout_ms: u64,
 }
 
 /// What a peer has asked this node to confirm.

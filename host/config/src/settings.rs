@@ -230,15 +230,16 @@ settings! {
     engine: Option<Engine>, ["storage", "engine", "NX_STORAGE", "--storage", "ENGINE"];
     /// How safely a write is stored before its response is sent: fsync (on disk), interval (passed to the operating
     /// system), none (in memory)
-    durability: Durability = "interval", ["storage", "durability", "NX_DURABILITY", "--durability", "HOW"];
+    durability: Durability = "fsync", ["storage", "durability", "NX_DURABILITY", "--durability", "HOW"];
     /// How often the write-ahead log is synced to disk with `interval` durability
     interval: Duration = "100ms",
         ["storage", "interval", "NX_STORAGE_INTERVAL", "--storage-interval", "DURATION"];
-    /// Number of nodes, including this one, that must store a write before its response is sent
-    copies: CopyCount = "1", ["storage", "copies", "NX_COPIES", "--copies", "N"];
-    /// What to do when a write has too few copies: refuse (503 or 504), answer (send the response anyway)
+    /// Number of nodes, including this one, that must store a write before its response is sent; auto is two while
+    /// a peer is available, and otherwise one
+    copies: CopyCount = "auto", ["storage", "copies", "NX_COPIES", "--copies", "N"];
+    /// What to do when `copies` is a number and a write has fewer: refuse (503 or 504), answer (send the response anyway)
     copies_short: CopiesShort = "refuse", ["storage", "copies_short", "NX_COPIES_SHORT", "--copies-short", "WHAT"];
-    /// How long a response waits for its copies
+    /// How long a response waits for its copies; at most 2 s with `copies = "auto"`
     copies_wait: Timeout = "5s", ["storage", "copies_wait", "NX_COPIES_WAIT", "--copies-wait", "DURATION"];
     /// Number of rows to cache in memory
     cache_rows: usize = "65536", ["storage", "cache_rows", "NX_CACHE_ROWS", "--cache-rows", "N"];

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use ipnet::IpNet;
+pub use numax_crdt::CopyCount;
 use numax_net::{ClusterName, PeerAddr};
 use numax_policy::{MAX_COPIES, text};
 use numax_snapshots::{Location, LocationError};
@@ -192,17 +193,16 @@ impl FromText for HeaderCount {
     }
 }
 
-/// How many nodes must store a write.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct CopyCount(pub usize);
-
 impl FromText for CopyCount {
     fn from_text(text: &str) -> Result<Self, String> {
-        match usize::from_text(text)? {
-            count @ 1..=MAX_COPIES => Ok(Self(count)),
-            _ => {
-                Err(format!("`{text}`: write a number from 1 to {MAX_COPIES}; this node counts as one copy"))
-            }
+        if text.eq_ignore_ascii_case("auto") {
+            return Ok(Self::Auto);
+        }
+        match usize::from_text(text) {
+            Ok(nodes @ 1..=MAX_COPIES) => Ok(Self::Nodes(nodes)),
+            _ => Err(format!(
+                "`{text}`: write `auto`, or a number from 1 to {MAX_COPIES}; this node counts as one copy"
+            )),
         }
     }
 }
@@ -339,9 +339,9 @@ words! {
 words! {
     /// When a commit counts as done, and its response may leave.
     Durability {
-        /// When it is on the disk: survives power loss.
+        /// When it is on the disk: survives power loss. The default.
         Fsync = "fsync",
-        /// When the operating system has it: survives a kill; power loss costs at most the interval.
+        /// When the operating system has it: survives a kill; power loss costs the writes since the last sync.
         Interval = "interval",
         /// When it is in memory.
         None = "none",
@@ -349,7 +349,7 @@ words! {
 }
 
 words! {
-    /// What happens when a write has too few copies.
+    /// What happens when a write has fewer copies than the number in `copies`.
     CopiesShort {
         /// The request fails. The default.
         Refuse = "refuse",

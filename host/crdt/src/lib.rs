@@ -22,6 +22,7 @@
 pub mod apply;
 pub mod batch;
 pub mod codec;
+mod copies;
 pub mod exchange;
 pub mod family;
 mod folds;
@@ -40,6 +41,7 @@ pub mod vector;
 pub use apply::apply;
 pub use batch::{Batch, BatchHeader};
 pub use codec::{CodecError, mix};
+pub use copies::CopyCount;
 pub use exchange::{Ask, Ingested, LogPage, PageRequest, Read, Told, TransferState};
 pub use family::{RowFacts, describe::HeadFacts};
 pub use hlc::{Hlc, HlcClock, SkewReport};

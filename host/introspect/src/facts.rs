@@ -42,7 +42,7 @@ pub struct NodeFacts {
     pub engine: Option<&'static str>,
     /// When a commit is acknowledged.
     pub durability: String,
-    /// The highest `copies` of the node and its modules.
+    /// The highest `copies` of the node and its modules. `auto` counts as 2 if the cluster has another member.
     pub copies_wanted: usize,
     /// Nodes that can store a write now, including this one. Null if only one copy is wanted.
     pub copies_available: Option<usize>,

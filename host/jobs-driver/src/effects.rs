@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use numax_crdt::VersionVector;
+use numax_crdt::{CopyCount, VersionVector};
 use numax_jobs::{Event, Need, WRITER, Work};
 use numax_replica::{Draft, Replica};
 use numax_runtime::Bus;
@@ -51,7 +51,8 @@ pub(crate) async fn confirm(
     batches: VersionVector,
 ) -> Event {
     let is_confirmed = is_durable(&replica).await
-        && (need.copies <= 1 || bus.copies().confirm(batches.clone(), need.copies).await.is_ok())
+        && (need.copies == CopyCount::ONE
+            || bus.copies().confirm(batches.clone(), need.copies).await.is_ok())
         && (!need.majority || host.sync_with_majority(batches).await);
     Event::Confirmed(need, is_confirmed)
 }

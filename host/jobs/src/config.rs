@@ -1,6 +1,6 @@
 //! The settings of the scheduler and of a queue.
 
-use numax_crdt::{NodeId, VersionVector};
+use numax_crdt::{CopyCount, NodeId, VersionVector};
 use numax_cron::Schedule;
 
 /// The settings of a node's scheduler.
@@ -37,8 +37,8 @@ pub struct QueueConfig {
     pub remember_ms: u64,
     /// How long a failed job stays.
     pub keep_failed_ms: u64,
-    /// The nodes that must store a job before it starts, including this one.
-    pub copies: usize,
+    /// The nodes that must store a job before it starts.
+    pub copies: CopyCount,
     /// When the queue gets a job by itself.
     pub schedule: Option<Schedule>,
 }
@@ -51,7 +51,7 @@ impl Default for QueueConfig {
             concurrency: 4,
             remember_ms: DAY_MS,
             keep_failed_ms: 14 * DAY_MS,
-            copies: 1,
+            copies: CopyCount::ONE,
             schedule: None,
         }
     }
@@ -60,13 +60,13 @@ impl Default for QueueConfig {
 /// Where a job's batch must be before the job starts. It must always be durable on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Need {
-    /// The nodes that must store it, including this one.
-    pub copies: usize,
+    /// The nodes that must store it.
+    pub copies: CopyCount,
     /// Whether a majority of the voters must have synced it.
     pub majority: bool,
 }
 
 impl Need {
     /// Only this node must store it.
-    pub const DURABLE: Self = Self { copies: 1, majority: false };
+    pub const DURABLE: Self = Self { copies: CopyCount::ONE, majority: false };
 }

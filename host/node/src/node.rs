@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use numax_config::{CopiesShort, NodeConfig, follow};
+use numax_config::{CopiesShort, CopyCount, NodeConfig, follow};
 use numax_crdt::{Dot, Key, NodeId};
 use numax_inspector::{Inspector, KnownNodes, Names, Throughput};
 use numax_introspect::meters::ClusterMeters;
@@ -520,10 +520,10 @@ impl Backend for Node {
 }
 
 fn copies_config(config: &NodeConfig) -> Result<CopiesConfig, NodeError> {
-    let copies = config.copies.value.0;
-    if copies > 1 && !config.clustered() {
+    let copies = config.copies.value;
+    if matches!(copies, CopyCount::Nodes(2..)) && !config.clustered() {
         return Err(NodeError::Setting(format!(
-            "{}: {copies} copies need {copies} nodes, but this node is not in a cluster; add --listen or --peer, or set `copies` to 1",
+            "{}: {copies} copies need {copies} nodes, but this node is not in a cluster; add --listen or --peer, or set `copies` to \"auto\"",
             config.copies.source
         )));
     }

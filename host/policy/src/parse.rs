@@ -2,8 +2,8 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use numax_crdt::Kind;
 use numax_crdt::limits::RESERVED_PREFIX;
+use numax_crdt::{CopyCount, Kind};
 use toml::de::DeTable;
 use toml_parser::lexer::TokenKind;
 
@@ -82,8 +82,7 @@ pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
             policy.quotas = quotas(&value);
         }
         if let Some(section) = root.get("storage").and_then(|v| v.section(&["copies"])) {
-            let copies = section.get("copies").and_then(|v| v.integer(1..=MAX_COPIES as u64));
-            policy.copies = copies.and_then(|copies| usize::try_from(copies).ok());
+            policy.copies = section.get("copies").and_then(|value| copies(&value));
         }
         if let Some(value) = root.get("tables") {
             policy.tables = crate::tables::read(&value, &policy);
@@ -373,6 +372,19 @@ fn body_limit(paths: &str, value: &Value<'_>, routes: &[KeyPattern]) -> Option<(
         _ => Err("write a size from 1B to 1GiB, such as \"256MiB\""),
     })?;
     Some((pattern, bytes))
+}
+
+fn copies(value: &Value<'_>) -> Option<CopyCount> {
+    if value.is_string() {
+        let word = value.string()?;
+        if word != "auto" {
+            let message = format!("`{}` cannot be {}", value.name(), quote(&word));
+            value.report(message, Some("write \"auto\", or a number without quotes"));
+        }
+        return Some(CopyCount::Auto);
+    }
+    let nodes = value.integer(1..=MAX_COPIES as u64)?;
+    usize::try_from(nodes).ok().map(CopyCount::Nodes)
 }
 
 fn quotas(value: &Value<'_>) -> Quotas {

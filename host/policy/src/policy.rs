@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use numax_crdt::Kind;
+use numax_crdt::{CopyCount, Kind};
 
 use crate::capability::{Access, Capability, FsGrant, Subject, Values};
 use crate::checks::Check;
@@ -52,7 +52,7 @@ pub struct Policy {
     pub(crate) fs: Vec<FsGrant>,
     pub(crate) http: Http,
     pub(crate) quotas: Quotas,
-    pub(crate) copies: Option<usize>,
+    pub(crate) copies: Option<CopyCount>,
     pub(crate) tables: Vec<Table>,
     pub(crate) checks: Vec<Check>,
     pub(crate) queues: Vec<Queue>,
@@ -253,7 +253,7 @@ impl Policy {
 
     /// `storage.copies`, which replaces the node's setting for this module.
     #[must_use]
-    pub fn copies(&self) -> Option<usize> {
+    pub fn copies(&self) -> Option<CopyCount> {
         self.copies
     }
 

@@ -201,8 +201,14 @@ pub fn schema() -> Value {
         ("cron", typed("array", "Has no effect")),
         ("subscribe", list("Has no effect")),
     ];
-    let copies = number("Nodes that must store a write before its response is sent, including this one");
-    let storage = [("copies", with(copies, "maximum", json!(crate::policy::MAX_COPIES)))];
+    let copies = json!({
+        "description": "Nodes that must store a write before its response is sent, including this one; auto is two while a peer is available",
+        "type": ["integer", "string"],
+        "pattern": "^auto$",
+        "minimum": 1,
+        "maximum": crate::policy::MAX_COPIES,
+    });
+    let storage = [("copies", copies)];
     let root = [
         ("version", json!({ "const": 1 })),
         ("wasi", json!({ "enum": ["0.2", "0.3"] })),

@@ -16,13 +16,14 @@ use crate::{planted::Planted, random::Random};
 pub enum Durability {
     /// When its group is synced. A power cut loses nothing that left the node.
     Fsync,
-    /// When the operating system has it; the log is synced at this interval. A killed process loses nothing, a power
-    /// cut at most the interval, and peers send back what they have of it. The default, at 100 ms.
+    /// When the operating system has it; the log is synced at this interval. A killed process loses nothing. A power
+    /// cut loses the writes since the last completed sync, and peers send back what they have of them.
     Interval(Duration),
     /// When it is in memory. The end of the process may lose the last second.
     None,
 }
 
+/// For tools, which sync before they end, and for tests. A node takes its durability from its settings, where the default is `fsync`.
 impl Default for Durability {
     fn default() -> Self {
         Self::Interval(Duration::from_millis(100))

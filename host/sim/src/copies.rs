@@ -10,7 +10,7 @@ use crate::oracle::show;
 use crate::plan::Crash;
 use crate::world::World;
 use numax_cluster::{CopyRequest, Event, LinkId};
-use numax_crdt::{Dot, VersionVector};
+use numax_crdt::{CopyCount, Dot, VersionVector};
 use numax_replica::{CoreConfig, Durability};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,10 +38,8 @@ impl World<'_> {
         self.copies.last_wait += 1;
         let id = self.copies.last_wait;
         self.copies.waits.insert(id, (meant, copies));
-        self.step(
-            node,
-            Event::AwaitCopies(vec![CopyRequest { id, batches, copies, timeout_ms: TIMEOUT_MS }]),
-        );
+        let request = CopyRequest { id, batches, copies: CopyCount::Nodes(copies), timeout_ms: TIMEOUT_MS };
+        self.step(node, Event::AwaitCopies(vec![request]));
     }
 
     pub(crate) fn inspect_receipt(&mut self, node: usize, link: LinkId, claimed: &VersionVector) {

@@ -117,6 +117,20 @@ describe('numax run --yjs', { concurrency: true }, () => {
     assert.equal(await stored(t, b.url, 'plan'), 'kept');
   }));
 
+  test('by default an edit is confirmed on two nodes, and on one while its peer is down', withLogs(async (t) => {
+    const address = `127.0.0.1:${await freePort()}`;
+    const a = await startNode('--listen', address);
+    const b = await startNode('--listen', '127.0.0.1:0', '--peer', address);
+    const provider = await saved(open(t, a.url, 'plan'));
+    await eventually(async () => assert.match(await numax('status', '--data', a.data), /2 wanted, 2 available/));
+    provider.text.insert(0, 'two');
+    await saved(provider);
+    await b.kill();
+    assert.match(await numax('export', '--data', b.data), /two/);
+    provider.text.insert(0, 'one ');
+    await saved(provider);
+  }));
+
   test('the backend in http.ask decides, and its failures grant nothing', withLogs(async (t) => {
     const writer = [200, '{"write":true,"name":"Ada"}'];
     const responses = { writer, reader: [200, '{"write":false}'], error: [500], page: [200, '<html>'], moved: [302], silent: [] };

@@ -7,12 +7,12 @@ use super::Cluster;
 use crate::Planted;
 use crate::event::{CopyRequest, Effect, LinkId, Millis};
 use crate::link::Link;
-use numax_crdt::{NodeId, VersionVector};
+use numax_crdt::{CopyCount, NodeId, VersionVector};
 use numax_wire::Message;
 use std::collections::BTreeSet;
 
 /// How long a peer counts as available after a receipt. Probes are about a second apart, so one may be lost.
-const AVAILABLE_MS: u64 = 3_000;
+pub(super) const AVAILABLE_MS: u64 = 3_000;
 
 /// After this long without enough receipts, each tick repeats the request to all peers.
 const RETRY_MS: u64 = 100;
@@ -35,7 +35,7 @@ impl Cluster {
     /// How many nodes can store a new batch now, including this one. It is 1 before [`EnableCopies`](crate::Event::EnableCopies).
     #[must_use]
     pub fn available_copies(&self) -> usize {
-        let available = self.links.values().filter(|link| link.copy.available_until > self.now);
+        let available = self.links.values().filter(|link| link.copy.is_available(self.now));
         1 + available.map(|link| link.peer).collect::<BTreeSet<_>>().len()
     }
 
@@ -62,22 +62,34 @@ impl Cluster {
             let message = Message::WantReceipt { batches: VersionVector::new(), synced };
             fx.push(Effect::Send { link, message });
         }
+        for link in self.links.keys() {
+            self.remind_overdue(*link, fx);
+        }
     }
 
     pub(super) fn await_copies(&mut self, requests: Vec<CopyRequest>, fx: &mut Vec<Effect>) {
         self.enable_copies(fx);
         for request in requests {
             let copies = self.count_copies(&request.batches);
-            if copies >= request.copies {
+            if copies >= request.copies.enough() || self.has_nobody_to_await(&request) {
                 fx.push(Effect::Copied { request: request.id, copies });
                 continue;
             }
             self.copies.awaited.merge(&request.batches);
-            self.copies.most = self.copies.most.max(request.copies);
+            self.copies.most = self.copies.most.max(request.copies.enough());
             self.copies.waiting.push((self.now, request));
         }
         self.request_receipts(fx);
+        self.tick_for_waits();
+    }
+
+    /// Plans the next tick. It comes no later than the deadline of the oldest wait with [`CopyCount::Auto`].
+    fn tick_for_waits(&mut self) {
         self.tick_soon();
+        let oldest = self.copies.waiting.iter().find(|(_, request)| request.copies == CopyCount::Auto);
+        if let Some((began, request)) = oldest {
+            self.next_tick = self.next_tick.min(began.plus(request.timeout_ms));
+        }
     }
 
     /// Asks the peers that get this node's batches first. At least one more is asked than is needed.
@@ -88,7 +100,7 @@ impl Cluster {
         let count = self.fanout().max(self.copies.most);
         let children = &self.routes.of(self.identity.node, &mut self.rng).children;
         let is_available =
-            |id: &&LinkId| self.links.get(id).is_some_and(|link| link.copy.available_until > self.now);
+            |id: &&LinkId| self.links.get(id).is_some_and(|link| link.copy.is_available(self.now));
         let links: Vec<LinkId> = children.iter().filter(is_available).take(count).copied().collect();
         links.into_iter().for_each(|link| self.request_receipt(link, fx));
     }
@@ -118,13 +130,14 @@ impl Cluster {
         if available {
             *in_transfer_until = Millis(0);
         }
-        copy.available_until = self.now.plus(if available { AVAILABLE_MS } else { 0 });
+        copy.available_until = Some(self.now.plus(if available { AVAILABLE_MS } else { 0 }));
         for (origin, _) in self.copies.awaited.iter() {
             copy.stored.set_max(*origin, stored.get(origin));
         }
         if self.config.has_bug(Planted::WrongRequest) {
             copy.stored.merge(&copy.requested);
         }
+        self.check_overdue(link, stored, fx);
         self.finish_waits(fx);
         self.request_receipts(fx);
     }
@@ -141,14 +154,19 @@ impl Cluster {
             let ready = self.links.iter().filter(|(_, link)| link.ready()).map(|(id, _)| *id);
             ready.collect::<Vec<_>>().into_iter().for_each(|link| self.request_receipt(link, fx));
         }
-        self.tick_soon();
+        self.tick_for_waits();
     }
 
     fn finish_waits(&mut self, fx: &mut Vec<Effect>) {
         let mut waiting = std::mem::take(&mut self.copies.waiting);
         waiting.retain(|(began, request)| {
             let copies = self.count_copies(&request.batches);
-            let is_over = copies >= request.copies || self.now.since(*began) >= request.timeout_ms;
+            let is_confirmed = copies >= request.copies.enough();
+            let is_late = !is_confirmed && self.now.since(*began) >= request.timeout_ms;
+            if is_late && request.copies == CopyCount::Auto {
+                self.miss_deadline(*began, request);
+            }
+            let is_over = is_confirmed || is_late || self.has_nobody_to_await(request);
             if is_over {
                 fx.push(Effect::Copied { request: request.id, copies });
             }

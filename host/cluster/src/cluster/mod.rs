@@ -15,6 +15,7 @@ mod lag;
 mod members;
 mod missing;
 mod news;
+mod overdue;
 mod push;
 mod receipts;
 mod serve;

@@ -1,8 +1,8 @@
 //! Receipts, and which peers count as copies.
 
 use crate::node::{Node, batch, sent, vector};
-use numax_cluster::{Config, CopyRequest, Effect, Event};
-use numax_crdt::{Read, Told};
+use numax_cluster::{Config, CopyRequest, Effect, Event, LinkId};
+use numax_crdt::{CopyCount, Read, Told};
 use numax_wire::Message;
 
 fn receipt(seq: u64, available: bool) -> Message {
@@ -13,7 +13,15 @@ fn request(seq: u64) -> Message {
     Message::WantReceipt { batches: vector(&[(1, seq)]), synced: false }
 }
 
-fn wait(seq: u64, copies: usize) -> Event {
+fn wait(seq: u64, nodes: usize) -> Event {
+    wait_for(seq, CopyCount::Nodes(nodes))
+}
+
+fn copied(request: u64, copies: usize) -> Effect {
+    Effect::Copied { request, copies }
+}
+
+fn wait_for(seq: u64, copies: CopyCount) -> Event {
     Event::AwaitCopies(vec![CopyRequest { id: seq, batches: vector(&[(1, seq)]), copies, timeout_ms: 1_000 }])
 }
 
@@ -68,4 +76,72 @@ fn a_receipt_says_only_what_the_datastore_reports() {
         };
         assert_eq!(sent(&node.told(request, Told::Stored(stored))), [(1, &expected)]);
     }
+}
+
+/// A node with one batch, and one healthy peer on link 2.
+fn pair() -> Node {
+    let mut node = Node::new(1, Config::default());
+    node.ready(2, 2, &[]);
+    node.step(Event::EnableCopies);
+    node.frame(2, receipt(0, true));
+    node.write(1, 5);
+    node
+}
+
+#[test]
+fn auto_waits_for_a_new_link_and_not_for_a_full_or_lost_peer() {
+    let mut node = Node::new(1, Config::default());
+    node.write(1, 5);
+    assert_eq!(node.step(wait_for(1, CopyCount::Auto)), [copied(1, 1)]);
+
+    node.step(Event::LinkUp { link: LinkId(2), peer: crate::node::origin(2).node, dialed: true });
+    node.frame(2, Message::Hello(crate::node::hello(2)));
+    assert!(!node.step(wait_for(1, CopyCount::Auto)).contains(&copied(1, 1)));
+    assert_eq!(node.frame(2, receipt(1, true)), [copied(1, 2)]);
+
+    node.write(1, 5);
+    node.step(wait_for(2, CopyCount::Auto));
+    assert_eq!(node.frame(2, receipt(1, false)), [copied(2, 1)]);
+
+    node.frame(2, receipt(1, true));
+    node.step(wait_for(2, CopyCount::Auto));
+    node.step(Event::LinkDown { link: LinkId(2) });
+    assert!(node.pass(200).contains(&copied(2, 1)));
+}
+
+#[test]
+fn auto_skips_a_peer_from_its_missed_deadline_until_it_has_caught_up() {
+    let mut node = pair();
+    node.pass(70);
+    node.step(wait_for(1, CopyCount::Auto));
+    assert!(!node.pass(999).contains(&copied(1, 1)));
+    node.write(1, 5);
+    node.step(wait_for(2, CopyCount::Auto));
+    let effects = node.pass(1);
+    assert!(effects.contains(&copied(1, 1)) && effects.contains(&copied(2, 1)), "{effects:?}");
+
+    // The peer still responds, so it counts for a number of nodes.
+    node.frame(2, receipt(0, true));
+    assert_eq!(node.core.available_copies(), 2);
+    assert_eq!(node.step(wait_for(2, CopyCount::Auto)), [copied(2, 1)]);
+    assert!(sent(&node.round()).contains(&(2, &request(1))));
+
+    node.frame(2, receipt(2, true));
+    assert_eq!(node.core.available_auto_copies(), 2);
+}
+
+#[test]
+fn auto_skips_a_peer_that_stays_behind_while_writes_go_on() {
+    let mut node = pair();
+    node.step(wait_for(1, CopyCount::Auto));
+    for seq in 1..4 {
+        node.pass(1_500);
+        node.write(1, 5);
+        assert_eq!(sent(&node.frame(2, receipt(seq, true))), [(2, &request(seq + 1))]);
+        assert_eq!(node.core.available_auto_copies(), 1);
+    }
+    node.pass(500);
+    node.write(1, 5);
+    node.frame(2, receipt(4, true));
+    assert_eq!(node.core.available_auto_copies(), 2);
 }

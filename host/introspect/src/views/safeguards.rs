@@ -6,10 +6,12 @@ use crate::format::{ago, now_ms, span};
 const DAY_MS: u64 = 86_400_000;
 
 impl NodeFacts {
-    /// `1 wanted` or `2 wanted, 3 available`.
+    /// `only one copy of each write` or `2 wanted, 3 available`.
     pub fn copies(&self) -> String {
-        let available = self.copies_available.map(|available| format!(", {available} available"));
-        format!("{} wanted{}", self.copies_wanted, available.unwrap_or_default())
+        match self.copies_available {
+            Some(available) => format!("{} wanted, {available} available", self.copies_wanted),
+            None => "only one copy of each write".to_owned(),
+        }
     }
 
     /// `4 min ago` or `none found`.

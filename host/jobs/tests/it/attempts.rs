@@ -1,5 +1,6 @@
 //! One node: when attempts start, and what their ends leave behind.
 
+use numax_crdt::CopyCount;
 use numax_jobs::{
     Changes, Event, MAX_DELAY_MS, MAX_PAYLOAD_BYTES, Need, NewJob, Outcome, QueueConfig, State, Stored,
     retry_pause_ms,
@@ -85,7 +86,8 @@ fn a_refused_commit_starts_nothing_and_is_tried_again() {
 
 #[test]
 fn a_job_waits_for_its_copies_and_its_majority_without_holding_up_others() {
-    let mut node = Node::new(1, QueueConfig { copies: 2, concurrency: 1, ..QueueConfig::default() });
+    let mut node =
+        Node::new(1, QueueConfig { copies: CopyCount::Nodes(2), concurrency: 1, ..QueueConfig::default() });
     node.set_facts(|facts| facts.majority = Some(true));
     node.step(Event::CaughtUp(true));
     let locked = node.job("", 0, "locked");
@@ -94,7 +96,7 @@ fn a_job_waits_for_its_copies_and_its_majority_without_holding_up_others() {
         numax_jobs::require_majority(draft, &locked.name)
     });
     assert!(node.after(0).is_empty() && node.enqueue("", 0, "plain") && node.after(0).is_empty());
-    let [both, copies] = [true, false].map(|majority| Need { copies: 2, majority });
+    let [both, copies] = [true, false].map(|majority| Need { copies: CopyCount::Nodes(2), majority });
     assert_eq!(std::mem::take(&mut node.confirming), [both, copies]);
     node.step(Event::Confirmed(both, false));
     node.step(Event::Confirmed(copies, true));

@@ -1,17 +1,53 @@
 //! The node's side of `copies`: its status, and writes through the management API.
 
+use numax_crdt::CopyCount;
 use numax_introspect::problem::unavailable;
 use numax_introspect::{Problem, Trouble};
+use numax_policy::Policy;
 use numax_replica::Replica;
 use numax_runtime::Backend;
 
 use crate::Node;
 
-pub(crate) fn trouble(wanted: usize, available: usize) -> Option<Trouble> {
-    (available < wanted).then(|| Trouble {
-        what: format!("too few nodes for `copies`: {wanted} wanted, {available} available"),
-        next: "add nodes, or check for peers that are down, full, catching up or older".to_owned(),
-    })
+/// How many copies the writes of a node need, and how many they can get.
+pub(crate) struct CopyStatus {
+    pub(crate) wanted: usize,
+    /// None if only one copy is wanted.
+    pub(crate) available: Option<usize>,
+    pub(crate) trouble: Option<Trouble>,
+}
+
+/// The status for the strictest `copies` of the node and of the modules with these policies.
+pub(crate) fn status<'a>(node: &Node, policies: impl Iterator<Item = &'a Policy>) -> CopyStatus {
+    let copies = node.bus().copies();
+    let of_node = node.settings().borrow().copies.value;
+    let all = policies.map(|policy| copies.wanted(policy)).chain([of_node]);
+    // A number ranks above `auto`.
+    match all.filter(|wanted| *wanted != CopyCount::ONE).max() {
+        Some(CopyCount::Nodes(wanted)) => {
+            let available = copies.available();
+            let trouble = (available < wanted).then(|| Trouble {
+                what: format!("too few nodes for `copies`: {wanted} wanted, {available} available"),
+                next: "add nodes, or check for peers that are down, full, catching up or older".to_owned(),
+            });
+            CopyStatus { wanted, available: Some(available), trouble }
+        }
+        Some(CopyCount::Auto) if has_other_members(node) => {
+            let available = copies.available_auto();
+            let trouble = (available == 1).then(|| Trouble {
+                what: "its writes have only one copy, because no peer is available".to_owned(),
+                next: "check for peers that are down, full, slow or catching up".to_owned(),
+            });
+            CopyStatus { wanted: CopyCount::Auto.enough(), available: Some(available), trouble }
+        }
+        _ => CopyStatus { wanted: 1, available: None, trouble: None },
+    }
+}
+
+/// Whether the cluster has another node that is neither retired nor a finished command.
+fn has_other_members(node: &Node) -> bool {
+    let Some((net, known)) = node.net().zip(node.known_nodes()) else { return false };
+    known.all().iter().any(|(id, entry)| *id != net.node_id() && entry.serves() && !known.is_gone(*id, net))
 }
 
 /// Runs an operator's blocking write, and waits for the node's number of copies.
@@ -21,11 +57,11 @@ pub(crate) async fn write<T: Send + 'static>(
     is_replicated: bool,
     write: impl FnOnce(&Replica) -> Result<T, Problem> + Send + 'static,
 ) -> Result<T, Problem> {
-    let wanted = if is_replicated { node.settings().borrow().copies.value.0 } else { 1 };
+    let wanted = if is_replicated { node.settings().borrow().copies.value } else { CopyCount::ONE };
     let (copies, target) = (node.bus().copies(), replica.clone());
     copies.admit(wanted).await.map_err(unavailable)?;
     let written = numax_tasks::spawn_blocking(move || write(&target)).await.map_err(unavailable)??;
-    if wanted > 1 {
+    if wanted != CopyCount::ONE {
         // A retry may find its value in place and write nothing. The heads include the first attempt.
         let heads = replica.heads().await.ok_or_else(|| unavailable("the node is shutting down"))?;
         let confirmed = copies.confirm(heads, wanted).await;

@@ -139,12 +139,9 @@ impl RuntimeIntrospection for Modules {
             });
         }
         troubles.extend(store_trouble.map(of_datastore));
-        let copies = node.bus().copies();
         let loaded = modules.values().filter_map(|status| status.module.as_ref());
-        let copies_wanted = loaded
-            .map(|module| copies.wanted(module.grant().policy()))
-            .fold(config.copies.value.0, usize::max);
-        troubles.extend(crate::api::copies::trouble(copies_wanted, copies.available()));
+        let copies = crate::api::copies::status(node, loaded.map(|module| module.grant().policy()));
+        troubles.extend(copies.trouble);
         let voters = node.voters();
         troubles.extend(claims::troubles(&voters));
         troubles.extend(node.claim_conflicts.iter().flat_map(|conflicts| conflicts.troubles()));
@@ -229,8 +226,8 @@ impl RuntimeIntrospection for Modules {
             datastore: std::path::absolute(node.datastore()).unwrap_or_default(),
             engine: open.map(|open| open.replica.engine().name()),
             durability: config.durability.value.to_string(),
-            copies_wanted,
-            copies_available: (copies_wanted > 1).then(|| copies.available()),
+            copies_wanted: copies.wanted,
+            copies_available: copies.available,
             voters: claims::voters(&voters, &lock_status.old_voters),
             majority_reachable: voters.has_majority,
             last_snapshot_ms: Some(snapshots.last_success_ms).filter(|ms| *ms > 0),

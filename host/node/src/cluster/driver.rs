@@ -238,6 +238,7 @@ impl Driver {
         self.bus.set_backed_up(Default::default());
         self.bus.flow().without_peers();
         self.bus.copies().set_available(1);
+        self.bus.copies().set_available_auto(1);
         // What modules did last still leaves.
         self.applied(None, &mut feed);
         self.published.close();
@@ -347,6 +348,7 @@ impl Driver {
         if std::mem::replace(&mut self.available_copies, available) != available {
             self.bus.copies().set_available(available);
         }
+        self.bus.copies().set_available_auto(self.cluster.available_auto_copies());
     }
 
     /// Hands over what was applied by now, so that a busy replica costs few steps.

@@ -1,24 +1,28 @@
 //! Lets responses wait until their writes are stored on several nodes. The cluster's task collects the receipts.
 
 use crate::error::TooFewCopies;
-use numax_crdt::VersionVector;
+use numax_crdt::{CopyCount, VersionVector};
 use numax_policy::Policy;
 use numax_replica::Seldom;
 use numax_traces::Span;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 /// How long the first requests that need copies wait for the peers' first responses, before they are refused.
 const FIRST_PROBE: Duration = Duration::from_secs(1);
 
+/// The longest wait with [`CopyCount::Auto`]. It covers a round trip and two syncs on a satellite link, and clients still
+/// accept it as one pause when a link fails.
+const AUTO_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// The node's settings for copies.
 #[derive(Clone, Copy, Debug)]
 pub struct CopiesConfig {
-    /// Nodes that must store a write, including this one, unless the module's policy says otherwise.
-    pub copies: usize,
-    /// Whether a write with too few copies is an error.
+    /// Nodes that must store a write, unless the module's policy says otherwise.
+    pub copies: CopyCount,
+    /// Whether it is an error if a write has fewer copies than a number asks for.
     pub refuse: bool,
     /// How long a write waits for its copies.
     pub timeout: Duration,
@@ -29,8 +33,8 @@ pub struct CopiesConfig {
 pub struct CopyWait {
     /// The batches, which are already durable here.
     pub batches: VersionVector,
-    /// Nodes that must store them, including this one.
-    pub copies: usize,
+    /// Nodes that must store them.
+    pub copies: CopyCount,
     /// When to give up.
     pub timeout: Duration,
     /// Takes the number of nodes that store them.
@@ -44,6 +48,8 @@ pub struct Copies {
     /// Unbounded, because each wait belongs to an admitted request or connection.
     cluster: OnceLock<mpsc::UnboundedSender<CopyWait>>,
     available_peers: watch::Sender<usize>,
+    /// The peers that a write with [`CopyCount::Auto`] waits for.
+    auto_peers: AtomicUsize,
     enabled_at: OnceLock<Instant>,
     enabled: Notify,
     /// A wait has timed out, and no peer has become available since.
@@ -57,20 +63,20 @@ pub struct Copies {
 impl Copies {
     /// Sets the node's settings. Only the first call counts.
     pub fn configure(&self, config: CopiesConfig) {
-        if self.config.get_or_init(|| config).copies > 1 {
+        if self.config.get_or_init(|| config).copies != CopyCount::ONE {
             self.enable();
         }
     }
 
     /// The copies that a module's writes need. A module that cannot write replicated data needs one.
     /// The first result above 1 starts the probes of the peers.
-    pub fn wanted(&self, policy: &Policy) -> usize {
+    pub fn wanted(&self, policy: &Policy) -> CopyCount {
         match self.config.get().map(|config| policy.copies().unwrap_or(config.copies)) {
-            Some(copies @ 2..) if policy.writes_replicated() => {
+            Some(copies) if copies != CopyCount::ONE && policy.writes_replicated() => {
                 self.enable();
                 copies
             }
-            _ => 1,
+            _ => CopyCount::ONE,
         }
     }
 
@@ -106,7 +112,17 @@ impl Copies {
         1 + *self.available_peers.borrow()
     }
 
-    /// The same, but at first it gives the peers time to respond.
+    /// Records how many nodes a write with [`CopyCount::Auto`] can count on, including this one.
+    pub fn set_available_auto(&self, nodes: usize) {
+        self.auto_peers.store(nodes.saturating_sub(1), Relaxed);
+    }
+
+    /// How many nodes a write with [`CopyCount::Auto`] can count on, including this one.
+    pub fn available_auto(&self) -> usize {
+        1 + self.auto_peers.load(Relaxed)
+    }
+
+    /// Like [`available`](Self::available), but at first it gives the peers time to respond.
     async fn probe(&self, wanted: usize) -> usize {
         let left = FIRST_PROBE.saturating_sub(self.enable().elapsed());
         if !left.is_zero() && self.cluster.get().is_some() {
@@ -124,7 +140,8 @@ impl Copies {
     ///
     /// # Errors
     /// Too few nodes are available, and the node is set to refuse.
-    pub async fn admit(&self, wanted: usize) -> Result<(), TooFewCopies> {
+    pub async fn admit(&self, wanted: CopyCount) -> Result<(), TooFewCopies> {
+        let CopyCount::Nodes(wanted) = wanted else { return Ok(()) };
         if wanted <= self.available() || !self.refuses() {
             return Ok(());
         }
@@ -140,12 +157,35 @@ impl Copies {
     ///
     /// # Errors
     /// Too few nodes have confirmed them in time, and the node is set to refuse.
-    pub async fn confirm(&self, batches: VersionVector, wanted: usize) -> Result<usize, TooFewCopies> {
+    pub async fn confirm(&self, batches: VersionVector, wanted: CopyCount) -> Result<usize, TooFewCopies> {
+        match wanted {
+            CopyCount::Auto => Ok(self.confirm_auto(batches).await),
+            CopyCount::Nodes(nodes) => self.confirm_nodes(batches, nodes).await,
+        }
+    }
+
+    async fn confirm_auto(&self, batches: VersionVector) -> usize {
+        let enough = CopyCount::Auto.enough();
+        let mut stored = 1;
+        if self.available_auto() > 1 {
+            let mut span = Span::child("copies");
+            stored = self.wait(batches, CopyCount::Auto).await.min(enough);
+            span.set("numax.copies.wanted", enough);
+            span.set("numax.copies.stored", stored);
+        }
+        if self.cluster.get().is_some() {
+            let result = if stored == enough { &self.confirmed } else { &self.unconfirmed };
+            result.fetch_add(1, Relaxed);
+        }
+        stored
+    }
+
+    async fn confirm_nodes(&self, batches: VersionVector, wanted: usize) -> Result<usize, TooFewCopies> {
         // Otherwise every response would take the whole timeout while a node is down.
         let skips_absent = !self.refuses() && self.is_degraded.load(Relaxed);
         let awaited = if skips_absent { wanted.min(self.available()) } else { wanted };
         let mut span = Span::child("copies");
-        let stored = self.wait(batches, awaited).await;
+        let stored = self.wait(batches, CopyCount::Nodes(awaited)).await;
         span.set("numax.copies.wanted", wanted);
         span.set("numax.copies.stored", stored);
         if stored >= wanted {
@@ -171,14 +211,18 @@ impl Copies {
     }
 
     /// Waits until `copies` nodes store the batches, or until the timeout. Returns how many do.
-    pub(crate) async fn wait(&self, batches: VersionVector, copies: usize) -> usize {
-        if batches.is_empty() || copies <= 1 {
-            return copies;
+    pub(crate) async fn wait(&self, batches: VersionVector, copies: CopyCount) -> usize {
+        if batches.is_empty() || copies == CopyCount::ONE {
+            return copies.enough();
         }
         let (Some(cluster), Some(config)) = (self.cluster.get(), self.config.get()) else { return 1 };
+        let timeout = match copies {
+            CopyCount::Auto => config.timeout.min(AUTO_TIMEOUT),
+            CopyCount::Nodes(_) => config.timeout,
+        };
         let (reply, stored) = oneshot::channel();
         // If the cluster's task has ended, the reply is dropped.
-        let _ = cluster.send(CopyWait { batches, copies, timeout: config.timeout, reply });
+        let _ = cluster.send(CopyWait { batches, copies, timeout, reply });
         stored.await.unwrap_or(1)
     }
 

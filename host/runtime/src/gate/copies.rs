@@ -4,7 +4,7 @@ use super::Gate;
 use crate::backend::Backend;
 use crate::bus::Bus;
 use crate::error::TooFewCopies;
-use numax_crdt::{Dot, VersionVector};
+use numax_crdt::{CopyCount, Dot, VersionVector};
 use numax_policy::Policy;
 use numax_replica::{Mark, Replica};
 use parking_lot::Mutex;
@@ -19,7 +19,7 @@ type Outcome = Result<usize, TooFewCopies>;
 #[derive(Debug)]
 pub(super) struct CopyGate {
     bus: Bus,
-    wanted: usize,
+    wanted: CopyCount,
     /// The batch of the last wait and its outcome. The headers and the body of a response usually share it.
     last: Mutex<Option<(Dot, Outcome)>>,
 }
@@ -27,7 +27,8 @@ pub(super) struct CopyGate {
 impl CopyGate {
     pub(super) fn new(bus: &Bus, policy: &Policy) -> Option<Box<CopyGate>> {
         let wanted = bus.copies().wanted(policy);
-        (wanted > 1).then(|| Box::new(CopyGate { bus: bus.clone(), wanted, last: Mutex::default() }))
+        (wanted != CopyCount::ONE)
+            .then(|| Box::new(CopyGate { bus: bus.clone(), wanted, last: Mutex::default() }))
     }
 
     pub(super) async fn confirm(&self, batch: Dot) -> Outcome {
@@ -51,21 +52,26 @@ impl CopyGate {
 
 /// Waits until everything that reads can see now is durable here and on a module's other copies, whoever wrote it.
 ///
-/// There is no timeout, whatever `copies_short` says. Returns false if the log has failed or the node stops.
+/// For a number of copies there is no timeout, whatever `copies_short` says. Returns false if the log has failed or the node stops.
 pub async fn wait_for_copies(backend: &dyn Backend, policy: &Policy) -> bool {
     let Ok(replica) = backend.replica().await else { return false };
     let copies = backend.bus().copies();
     let wanted = copies.wanted(policy);
-    if wanted == 1 {
+    let is_alone = wanted == CopyCount::Auto && copies.available_auto() == 1;
+    if wanted == CopyCount::ONE || is_alone {
         return is_durable(&replica).await;
     }
     let heads = replica.heads().await;
     let (Some(heads), true) = (heads, is_durable(&replica).await) else { return false };
-    while copies.wait(heads.clone(), wanted).await < wanted {
+    let CopyCount::Nodes(nodes) = wanted else {
+        copies.wait(heads, wanted).await;
+        return true;
+    };
+    while copies.wait(heads.clone(), wanted).await < nodes {
         if replica.is_closed() {
             return false;
         }
-        copies.warn(wanted);
+        copies.warn(nodes);
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
     true

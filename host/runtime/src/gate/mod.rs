@@ -6,7 +6,7 @@
 //! behind the last batch that its guest wrote or can have seen, and leaves when the log is durable up to there. So
 //! one fsync releases the output of all turns that it covers.
 //!
-//! With `copies` above 1, a response also waits until other nodes store the last batch that its guest wrote.
+//! Unless `copies` is 1, a response also waits until other nodes store the last batch that its guest wrote.
 
 pub(crate) mod body;
 mod copies;

@@ -11,6 +11,7 @@ pub(crate) use script::JobScript;
 use crate::module::Module;
 use crate::runtime::Runtime;
 use instance::Failure;
+use numax_crdt::CopyCount;
 use numax_jobs::{Attempt, Outcome, QueueConfig};
 use numax_traces::{Span, SpanRef, TraceId};
 use pool::Pool;
@@ -30,7 +31,7 @@ pub struct JobRunner {
     module: Module,
     pool: Arc<Pool>,
     /// The nodes that must store a job before it starts.
-    copies: usize,
+    copies: CopyCount,
 }
 
 impl JobRunner {

@@ -16,6 +16,7 @@ use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, Response, StatusCode};
 use http_body::Body;
 use http_body_util::BodyExt;
+use numax_crdt::CopyCount;
 use numax_http::headers::has_valid_host;
 use numax_http::{Activity, BodyError, Client, Exchange, Handler, RequestBody, files};
 use numax_traces::Span;
@@ -122,7 +123,7 @@ impl ModuleHandler {
         }
         if !head.method.is_safe()
             && let copies = pool.runtime.backend().bus().copies()
-            && let wanted @ 2.. = copies.wanted(grant.policy())
+            && let wanted @ CopyCount::Nodes(2..) = copies.wanted(grant.policy())
             && let Err(error) = Box::pin(copies.admit(wanted)).await
         {
             return FailureLog { grant, target: &head.uri }.respond(&error.into(), self.config.show_errors);

@@ -5,6 +5,7 @@ use crate::families::{FAMILIES, calls, families, tell, told};
 use crate::guests::Guest;
 use crate::node::{Node, load, soon};
 use crate::server::{serve, serve_with};
+use numax_crdt::CopyCount;
 use numax_runtime::CopiesConfig;
 use serde_json::json;
 use std::time::Duration;
@@ -81,7 +82,7 @@ async fn a_module_that_can_only_claim_has_the_limits_of_a_writer() {
 async fn a_module_that_can_only_claim_needs_its_copies() {
     let node = Node::new();
     let timeout = Duration::from_millis(50);
-    node.bus.copies().configure(CopiesConfig { copies: 2, refuse: true, timeout });
+    node.bus.copies().configure(CopiesConfig { copies: CopyCount::Nodes(2), refuse: true, timeout });
     let server = serve(&node, load(Guest::Families, "claims-copies", ONLY_CLAIMS)).await;
     let turn = calls(&json!([["claims.claim", "name:a", "ada", null]]));
     assert_eq!(post(server.addr(), "/", turn.to_string()).await.status(), 503);

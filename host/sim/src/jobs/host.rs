@@ -292,7 +292,7 @@ impl World<'_> {
     fn confirm(&mut self, node: usize, need: Need, batches: VersionVector) {
         if self.core(node).is_some_and(|core| core.committed() < core.position()) {
             self.job_later(node, 5, 5, JobWork::Confirm(need, batches));
-        } else if need.copies > 1 {
+        } else if need.copies.enough() > 1 {
             let id = self.add_wait(node, Wait::Copies(need, batches.clone()));
             let request = CopyRequest { id, batches, copies: need.copies, timeout_ms: COPIES_TIMEOUT_MS };
             self.step(node, numax_cluster::Event::AwaitCopies(vec![request]));
@@ -331,7 +331,7 @@ impl World<'_> {
         is_synced: bool,
     ) -> bool {
         match self.worker(node).and_then(|worker| worker.waits.remove(&number)) {
-            Some(Wait::Copies(need, batches)) if copies >= need.copies => {
+            Some(Wait::Copies(need, batches)) if copies >= need.copies.enough() => {
                 self.confirm_majority(node, need, batches)
             }
             Some(Wait::Copies(need, _) | Wait::Majority(need)) => {

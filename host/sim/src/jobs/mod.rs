@@ -19,6 +19,7 @@ use crate::trace::stream;
 use crate::workers::Machine;
 use crate::{Outcome, claims};
 use numax_claims::VoterList;
+use numax_crdt::CopyCount;
 use numax_cron::{Schedule, Zone};
 use numax_jobs::QueueConfig;
 use rand::RngExt;
@@ -73,7 +74,7 @@ pub fn run(seed: u64, story: Story, planted: Option<Planted>) -> (Counts, Outcom
     world.holders.machines.resize_with(plan.nodes.len(), Member::default);
     world.workers.machines.resize_with(plan.nodes.len(), Machine::default);
     world.workers.planted = planted;
-    let copies = plan.copies.map_or(1, |copies| copies.count);
+    let copies = CopyCount::Nodes(plan.copies.map_or(1, |copies| copies.count));
     let work =
         QueueConfig { attempts: 3, concurrency: rng.random_range(2..=6), copies, ..QueueConfig::default() };
     world.workers.queues.insert(guests::WORK.to_owned(), work.clone());

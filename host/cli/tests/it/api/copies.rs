@@ -66,6 +66,38 @@ fn confirmed_writes_survive_the_loss_of_their_node() {
 }
 
 #[test]
+fn by_default_a_write_has_two_copies_while_a_peer_is_available() {
+    let site = site("");
+    let status = || site.numax("status --data a").out;
+    let a = site.serve("a", "--config app.toml --listen 127.0.0.1:0");
+    assert_eq!(a.get("node")["durability"], "fsync");
+    assert_eq!(copies(&post(&a, "/visit").expect(200, "")), Some("1"));
+    assert_eq!(a.get("node")["troubles"], serde_json::json!([]));
+
+    let b = site.serve("b", &format!("--peer {}", a.listener("cluster")));
+    until("a write has two copies", || copies(&post(&a, "/visit").expect(200, "")) == Some("2"));
+    assert!(status().contains("2 wanted, 2 available"), "{}", status());
+    let confirmed = site.numax("get visits --data a").expect(0, &[]).out;
+    drop(b);
+    assert_eq!(site.numax("get visits --data b").expect(0, &[]).out, confirmed);
+
+    assert_eq!(copies(&post(&a, "/visit").expect(200, "")), Some("1"));
+    a.call("PUT keys/note", REGISTER).expect(204, "");
+    post(&a, "/visit-late?saved").expect(200, "saved");
+    assert!(status().contains("its writes have only one copy"), "{}", status());
+
+    let _b = site.serve("b", &format!("--peer {}", a.listener("cluster")));
+    until("writes have two copies again", || copies(&post(&a, "/visit").expect(200, "")) == Some("2"));
+}
+
+#[test]
+fn a_module_can_ask_for_auto_copies_on_a_node_with_a_number() {
+    let site = site("[storage]\ncopies = 'auto'\n");
+    let a = site.serve("a", "--config app.toml --listen 127.0.0.1:0 --copies 2");
+    assert_eq!(copies(&post(&a, "/visit").expect(200, "")), Some("1"));
+}
+
+#[test]
 fn too_few_nodes_refuse_writes_and_serve_reads() {
     let site = site("[http]\nreuse = { max = 100, idle = '1m' }\n");
     let flags = "--listen 127.0.0.1:0 --copies 2 --copies-wait 50ms";

@@ -64,7 +64,11 @@ fn the_status_shows_copies_the_last_snapshot_and_the_certificate() {
     site.numax("ca issue --data a --valid-for 90d").expect(0, &[]);
     let node = site.serve("a", "--listen 127.0.0.1:0");
     let status = || site.numax("status --data a").expect(0, &[]).out;
-    for fact in ["copies     1 wanted\n", "snapshot   none found\n", "certificate expires in 90 days\n"] {
+    for fact in [
+        "copies     only one copy of each write\n",
+        "snapshot   none found\n",
+        "certificate expires in 90 days\n",
+    ] {
         assert!(status().contains(fact), "{}", status());
     }
 

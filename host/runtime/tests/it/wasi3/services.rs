@@ -5,6 +5,7 @@ use crate::client::{Client, Cut, ask, get, post};
 use crate::guests::Guest;
 use crate::node::{Node, OPEN, engine, key, load, soon};
 use crate::server::serve;
+use numax_crdt::CopyCount;
 use numax_runtime::{CopiesConfig, Message, ModuleOptions, Runtime};
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -97,7 +98,11 @@ async fn an_instance_is_reused_until_it_fails() {
 #[tokio::test]
 async fn a_response_waits_for_the_copies_of_its_writes() {
     let node = Node::new();
-    node.bus.copies().configure(CopiesConfig { copies: 2, refuse: true, timeout: Duration::from_secs(60) });
+    node.bus.copies().configure(CopiesConfig {
+        copies: CopyCount::Nodes(2),
+        refuse: true,
+        timeout: Duration::from_secs(60),
+    });
     node.bus.copies().set_available(2);
     let mut waits = node.bus.copies().waits();
     let server = service(&node, "wasi3-copies", "").await;
