@@ -1,8 +1,6 @@
 //! Text that operators write: env files, times, cron schedules and imports.
 
-// These two files need nothing else of the supervisor, so the fuzzer does not have to build that crate.
-#[path = "../../host/supervisor/src/variables/text.rs"]
-mod encoding;
+// This file needs nothing else of the supervisor, so the fuzzer does not have to build that crate.
 #[path = "../../host/supervisor/src/variables/env_file.rs"]
 mod env_file;
 
@@ -15,7 +13,7 @@ use numax_store_tools::names;
 
 /// An error names a line of the file. Names and values are taken literally, and quotes make a value unambiguous.
 pub(crate) fn env(input: Bytes) -> bool {
-    let Some(text) = encoding::decode(&input) else { return false };
+    let Ok(text) = numax_text::decode(&input).strict() else { return false };
     let parsed = env_file::parse(&text);
     let Ok(entries) = parsed.inspect_err(|line| assert!((1..=text.lines().count()).contains(line))) else {
         return false;

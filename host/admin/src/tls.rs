@@ -28,6 +28,7 @@ impl TlsFiles {
     fn read(&self) -> Content {
         let read = |path: &Path| {
             numax_os::files::read_regular(path, MAX_FILE)
+                .map(|bytes| numax_text::decode(&bytes).lossy().into_bytes())
                 .map_err(|error| format!("cannot read {}: {error}", path.display()))
         };
         Ok([read(&self.cert)?, read(&self.key)?])

@@ -50,10 +50,10 @@ impl Token {
             Self::File(path) => {
                 let bytes = numax_os::files::read_regular(path, MAX_FILE)
                     .map_err(|error| format!("cannot read the token file {}: {error}", path.display()))?;
-                (path.display().to_string(), String::from_utf8_lossy(&bytes).into_owned())
+                (path.display().to_string(), numax_text::decode(&bytes).lossy())
             }
         };
-        let token = text.trim_start_matches('\u{feff}').trim();
+        let token = text.trim();
         if token.len() < MIN_LENGTH || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Err(format!(
                 "{source} must hold one token of at least {MIN_LENGTH} ASCII characters without spaces; `openssl rand -hex 32` makes one"

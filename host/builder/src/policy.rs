@@ -27,17 +27,16 @@ pub fn own(project: &Project, wasm: &Path) -> Option<PathBuf> {
 pub fn ensure(project: &Project, wasm: &Path) -> Result<PathBuf, BuildError> {
     let (path, own) = (path_for(wasm), own(project, wasm));
     let policy = match read_own(project, wasm)? {
-        // A byte order mark is valid only at the start of a file, and the copy starts with a comment.
-        Some(text) => text.trim_start_matches('\u{feff}').to_owned(),
+        Some(text) => text,
         None => Artifact::without_policy(wasm)?.least_policy(false),
     };
     let there = match fs::read(&path) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
-        read => String::from_utf8_lossy(&read.map_err(BuildError::io("read", &path))?).into_owned(),
+        read => numax_text::decode(&read.map_err(BuildError::io("read", &path))?).lossy(),
     };
     if there.is_empty() || is_as_built(&there) {
         write_changed(&path, &format!("{}{policy}", mark(&policy)))?;
-    } else if let Some(own) = own.filter(|_| there.trim_start_matches('\u{feff}') != policy) {
+    } else if let Some(own) = own.filter(|_| there != policy) {
         return Err(BuildError::TwoPolicies { own, beside: path });
     }
     Ok(path)
@@ -46,7 +45,7 @@ pub fn ensure(project: &Project, wasm: &Path) -> Result<PathBuf, BuildError> {
 /// The text of the project's [`own`] policy. It is checked here: an error in the copy would name a file that nobody should edit.
 pub(crate) fn read_own(project: &Project, wasm: &Path) -> Result<Option<String>, BuildError> {
     let Some(own) = own(project, wasm) else { return Ok(None) };
-    let text = fs::read_to_string(&own).map_err(BuildError::io("read", &own))?;
+    let text = numax_text::read(&own).map_err(BuildError::io("read", &own))?;
     Policy::parse(&text, &own.display().to_string())?;
     Ok(Some(text))
 }
@@ -60,7 +59,7 @@ pub(crate) fn unasked(project: &Project, wasm: &Path) -> Vec<String> {
             "warning: policy.toml is ignored because {name}.policy.toml exists; remove one"
         )];
     }
-    let made = own(project, wasm).is_none() && fs::read_to_string(&path).is_ok_and(|text| is_as_built(&text));
+    let made = own(project, wasm).is_none() && numax_text::read(&path).is_ok_and(|text| is_as_built(&text));
     let Some(policy) = Policy::load(&path).ok().filter(|_| made) else { return Vec::new() };
     let grants = policy.grants();
     let what = if grants.is_empty() { "nothing." } else { "what its imports ask for:" };

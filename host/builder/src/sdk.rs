@@ -94,8 +94,7 @@ fn link(project: &Project) -> Result<(), BuildError> {
 /// # Errors
 /// As [`write`].
 pub fn ensure(project: &Project) -> Result<Vec<String>, BuildError> {
-    let names =
-        |file: &str| fs::read_to_string(project.dir.join(file)).is_ok_and(|text| text.contains(FOLDER));
+    let names = |file: &str| numax_text::read(project.dir.join(file)).is_ok_and(|text| text.contains(FOLDER));
     if project.language == Language::Python || project.language.markers().iter().any(|file| names(file)) {
         return write(project);
     }

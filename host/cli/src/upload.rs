@@ -23,7 +23,7 @@ pub(crate) fn read(module: &ModuleConfig) -> Result<Upload, Failure> {
     let signature = numax_policy::signature::path_for(&module.policy_path());
     Ok(Upload {
         component: reader.read(&module.path)?,
-        policy: policy.text().to_owned().into(),
+        policy: policy.signed_text().to_owned().into(),
         signature: signature.exists().then(|| reader.read(&signature)).transpose()?,
         env: module.env.iter().cloned().collect(),
         files: reader.files,

@@ -72,7 +72,7 @@ fn read_file(inputs: &Inputs) -> Result<(PathBuf, String), ConfigError> {
     let variable = inputs.variables.get(CONFIG_VARIABLE).map(PathBuf::from);
     let named = inputs.file.clone().or(variable);
     let path = named.clone().unwrap_or_else(|| PathBuf::from("numax.toml"));
-    match std::fs::read_to_string(&path) {
+    match numax_text::read(&path) {
         Ok(text) => Ok((path, text)),
         Err(error) if named.is_none() && is_absent(&path, &error) => Ok((path, String::new())),
         Err(source) => Err(ConfigError::Read { path: path.display().to_string(), source }),

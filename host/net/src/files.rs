@@ -94,10 +94,7 @@ pub(crate) fn read(path: &Path) -> Result<Option<String>, IdentityError> {
 
 /// The lines of a list with their numbers, without comments (`#`) and empty ones.
 pub(crate) fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    let bare = text
-        .trim_start_matches('\u{feff}')
-        .lines()
-        .map(|line| line.split('#').next().unwrap_or_default().trim());
+    let bare = text.lines().map(|line| line.split('#').next().unwrap_or_default().trim());
     (1..).zip(bare).filter(|(_, line)| !line.is_empty())
 }
 
@@ -112,6 +109,6 @@ fn read_with_mode(path: &Path) -> Result<Option<(String, u32)>, IdentityError> {
     let mode = mode(&file.metadata().map_err(fail)?);
     let mut bytes = Vec::new();
     file.take(MAX_FILE).read_to_end(&mut bytes).map_err(fail)?;
-    // Not UTF-8 is not PEM; the parser behind says so with the file's name.
-    Ok(Some((String::from_utf8_lossy(&bytes).into_owned(), mode)))
+    // These formats are ASCII outside their comments, so their parsers report any other invalid byte.
+    Ok(Some((numax_text::decode(&bytes).lossy(), mode)))
 }

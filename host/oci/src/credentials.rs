@@ -1,8 +1,8 @@
 //! The credentials of Docker's `config.json` and its helpers.
 
+use std::env;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::{env, fs};
 
 use docker_credential::{CredentialRetrievalError as Cause, DockerCredential};
 use serde_json::Value;
@@ -74,17 +74,12 @@ pub(crate) fn find(registry: &str) -> Result<Credentials, String> {
 
 /// A missing or empty file has no settings.
 fn read(path: &Path) -> Result<Value, String> {
-    let text = match fs::read(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
+    let text = match numax_text::read(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
         other => other.map_err(printable)?,
     };
-    // Editors and shells on Windows write these byte order marks.
-    if text.starts_with(b"\xff\xfe") || text.starts_with(b"\xfe\xff") {
-        return Err("it is encoded in UTF-16, and must be UTF-8".to_owned());
-    }
-    let text = text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&text);
-    let text = if text.trim_ascii().is_empty() { b"{}".as_slice() } else { text };
-    let mut config = serde_json::from_slice(text).map_err(printable)?;
+    let text = if text.trim().is_empty() { "{}" } else { &text };
+    let mut config = serde_json::from_str(text).map_err(printable)?;
     remove_empty_values(&mut config);
     Ok(config)
 }

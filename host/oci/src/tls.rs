@@ -27,8 +27,9 @@ pub(crate) fn connector(registry: &str) -> Result<TlsConnector, Error> {
     for file in
         entries.map(|entry| entry.path()).filter(|file| file.extension().is_some_and(|it| it == "crt"))
     {
-        let certificates =
-            CertificateDer::pem_file_iter(&file).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+        let bytes = fs::read(&file).map_err(|error| Error::Authority(file.clone(), printable(error)))?;
+        let pem = numax_text::decode(&bytes).lossy();
+        let certificates = CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<Vec<_>, _>>();
         let certificates = certificates.map_err(|error| Error::Authority(file.clone(), printable(error)))?;
         if roots.add_parsable_certificates(certificates).0 == 0 {
             return Err(Error::Authority(file, "it has none".to_owned()));

@@ -82,6 +82,7 @@ fn beyond(policy: &Policy, other: &Policy) -> Vec<String> {
         http,
         queues,
         text: _,
+        saved_text: _,
         wasi: _,
         traps_imports: _,
         quotas: _,

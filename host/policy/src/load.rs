@@ -67,7 +67,7 @@ impl Policy {
     /// # Errors
     /// If it cannot be read, or as [`Policy::parse`].
     pub fn load(path: &Path) -> Result<Self, PolicyError> {
-        Self::from_file(path, std::fs::read_to_string(path))
+        Self::from_file(path, std::fs::read(path))
     }
 
     /// The same for a node, which loads one module at a time: a read that never ends would hold up all of them.
@@ -84,7 +84,7 @@ impl Policy {
     /// The paths that a module is meant to serve by its policy's file, also if that has a mistake. Blocking.
     #[must_use]
     pub fn meant_routes(path: &Path) -> Vec<crate::KeyPattern> {
-        let Ok(text) = read_regular(path) else { return Vec::new() };
+        let Ok(text) = read_text(path) else { return Vec::new() };
         match Self::parse(&text, "") {
             Ok(policy) if !policy.allows(crate::Capability::Serve, "") => Vec::new(),
             Ok(policy) => policy.http().routes.clone(),
@@ -92,12 +92,13 @@ impl Policy {
         }
     }
 
-    fn from_file(path: &Path, text: io::Result<String>) -> Result<Self, PolicyError> {
+    fn from_file(path: &Path, bytes: io::Result<Vec<u8>>) -> Result<Self, PolicyError> {
         let file = path.display().to_string();
-        match text {
-            Ok(text) => Self::parse(&text, &file),
-            Err(source) => Err(PolicyError::Read { path: file, source }),
-        }
+        let unreadable = |source| PolicyError::Read { path: file.clone(), source };
+        let bytes = bytes.map_err(unreadable)?;
+        let text = numax_text::decode(&bytes).strict().map_err(|error| unreadable(error.into()))?;
+        let saved_text = String::from_utf8(bytes).ok().filter(|saved| *saved != text);
+        Ok(Self { saved_text, ..Self::parse(&text, &file)? })
     }
 
     /// Reads the policy beside a module (see [`path_for`]).
@@ -125,29 +126,35 @@ impl Policy {
     /// next build on, and nothing else would say so.
     #[must_use]
     pub fn newer_source(module: &Path) -> Option<PathBuf> {
-        let text = read_regular(&path_for(module)).ok()?;
+        let text = read_text(&path_for(module)).ok()?;
         let (first, copy) = text.split_once('\n')?;
         let name = module.file_stem()?.to_string_lossy();
         let source =
             in_project(&module.parent()?.join(".."), &name).into_iter().find(|path| path.is_file())?;
-        let differs = read_regular(&source).is_ok_and(|own| own.trim_start_matches('\u{feff}') != copy);
+        let differs = read_text(&source).is_ok_and(|own| own != copy);
         (first.starts_with(BUILT) && differs).then_some(source)
     }
 }
 
-fn read_regular(path: &Path) -> io::Result<String> {
-    io::read_to_string(numax_os::files::read_regular(path, MAX_POLICY)?.as_slice())
+fn read_regular(path: &Path) -> io::Result<Vec<u8>> {
+    numax_os::files::read_regular(path, MAX_POLICY)
+}
+
+fn read_text(path: &Path) -> io::Result<String> {
+    Ok(numax_text::decode(&read_regular(path)?).strict()?)
 }
 
 /// Reads a policy for an error that quotes it. A link may lead to any file that the node can read, also one that was a link only a moment ago.
-fn read_to_quote(path: &Path) -> io::Result<String> {
+fn read_to_quote(path: &Path) -> io::Result<Vec<u8>> {
     let real = path.canonicalize()?;
     if real.file_name() != path.file_name() && !real.to_string_lossy().ends_with("policy.toml") {
         return Err(io::Error::other(
             "it is a link to a file that is not a valid policy; `numax policy validate` shows why",
         ));
     }
-    io::read_to_string(numax_os::files::open_canonical(&real)?.take(MAX_POLICY))
+    let mut bytes = Vec::new();
+    numax_os::files::open_canonical(&real)?.take(MAX_POLICY).read_to_end(&mut bytes)?;
+    Ok(bytes)
 }
 
 /// Where somebody may have written the policy of a project's module, the first that is there counting.

@@ -30,6 +30,8 @@ pub const MAX_COPIES: usize = 7;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Policy {
     pub(crate) text: String,
+    /// The content of a UTF-8 file, if decoding has changed it.
+    pub(crate) saved_text: Option<String>,
     pub(crate) wasi: WasiVersion,
     pub(crate) traps_imports: bool,
     /// In the order of [`Values::ALL`].
@@ -146,7 +148,13 @@ impl Policy {
         Self { wasi, ..Self::default() }
     }
 
-    /// The text that it was read from, which is what a signature covers.
+    /// The text that a signature covers, and that an upload sends. For a UTF-8 file, these are its exact bytes.
+    #[must_use]
+    pub fn signed_text(&self) -> &str {
+        self.saved_text.as_deref().unwrap_or(&self.text)
+    }
+
+    /// The text that it was read from.
     #[must_use]
     pub fn text(&self) -> &str {
         &self.text

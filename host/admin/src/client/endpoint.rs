@@ -100,9 +100,14 @@ async fn handshake(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static)
 fn connector(ca_file: Option<&Path>) -> Result<TlsConnector, String> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(match ca_file {
-        Some(path) => CertificateDer::pem_file_iter(path)
-            .and_then(Iterator::collect)
-            .map_err(|error| format!("cannot read {}: {error}", path.display()))?,
+        Some(path) => {
+            let bytes =
+                std::fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+            let pem = numax_text::decode(&bytes).lossy();
+            CertificateDer::pem_slice_iter(pem.as_bytes())
+                .collect::<Result<_, _>>()
+                .map_err(|error| format!("{} is not valid PEM: {error}", path.display()))?
+        }
         None => rustls_native_certs::load_native_certs().certs,
     });
     if roots.is_empty() {

@@ -25,7 +25,8 @@ pub(super) fn unused(
     project: &Project,
     mut sources: impl Iterator<Item: AsRef<Path>>,
 ) -> &'static [&'static str] {
-    let has_call = |file| std::fs::read_to_string(file).is_ok_and(|text| names_a_function(&text));
+    let has_call =
+        |file| std::fs::read(file).is_ok_and(|bytes| names_a_function(&numax_text::decode(&bytes).lossy()));
     if is_granted(project) || sources.any(has_call) { &[] } else { &FUNCTIONS }
 }
 

@@ -215,7 +215,7 @@ fn issue_for(
     out: &Path,
     as_json: bool,
 ) -> Result<(), Failure> {
-    let text = std::fs::read_to_string(request)
+    let text = numax_text::read(request)
         .map_err(|error| Failure::failed(format!("cannot read {}: {error}", request.display())))?;
     let (issued, paths) = ca::issue_for(authority, &text, options, out).map_err(failed)?;
     record::note(authority, issued.node, &format!("was certified for {}", request.display()));

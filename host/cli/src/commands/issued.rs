@@ -25,7 +25,7 @@ pub(super) fn note(authority: &Path, node: NodeId, what: &str) {
 /// The node that an id or its beginning means, and what was noted of it last.
 pub(super) fn find(authority: &Path, id: &str) -> Result<(NodeId, Option<String>), String> {
     let path = path(authority);
-    let text = fs::read_to_string(&path).unwrap_or_default();
+    let text = numax_text::decode(&fs::read(&path).unwrap_or_default()).lossy();
     let lines = text.lines().rev().filter_map(|line| line.split_once(' '));
     let mut found = lines.filter(|(node, _)| id.len() >= SHORT && node.starts_with(id));
     let (node, what) = found.next().map_or((id, None), |(node, what)| (node, Some(what.to_owned())));

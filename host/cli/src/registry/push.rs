@@ -21,8 +21,8 @@ pub(crate) fn push(args: &PushArgs) -> Result<(), Failure> {
         policy: args.policy.clone(),
         ..ModuleConfig::file(&args.module)
     })?;
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let (policy, signature) = (text(&upload.policy), upload.signature.as_deref().map(text));
+    let policy = String::from_utf8_lossy(&upload.policy).into_owned();
+    let signature = upload.signature.as_deref().map(|bytes| numax_text::decode(bytes).lossy());
     if let Some(signature) = &signature {
         check_signature(signature, reference.name(), &upload.component, &policy)?;
     }

@@ -2,6 +2,7 @@
 
 use super::guests::{ask, guests};
 use super::program::{Ended, Running, run, run_with};
+use numax_policy::signature::{Signed, Statement};
 use std::fs;
 
 /// Increments the counters `a` and `b`.
@@ -234,4 +235,29 @@ fn nothing_is_built_where_signatures_are_required() {
     folder
         .write("numax.toml", "policy.require_signature = true\n[[module]]\npath = 'gone.wasm'\nbuild = '.'");
     assert!(!folder.numax("run").expect(1, &["gone.wasm does not exist"]).err.contains("building"));
+}
+
+#[test]
+fn files_from_windows_are_read_and_can_be_signed() {
+    let folder = Folder::new();
+    let marked = |text: &str| format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    let utf16 = |text: &str| marked(text).encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
+    folder.write("numax.toml", utf16("[policy]\nrequire_signature = true\n"));
+    folder.write("app.policy.toml", utf16(POLICY));
+    folder.verdict(3, &["it does not exist"]);
+    folder.numax("policy sign app.wasm").expect(0, &[]);
+    folder.verdict(0, &[]);
+
+    // The signature of a UTF-8 file covers its bytes, with the byte order mark.
+    folder.write("app.policy.toml", marked(POLICY));
+    folder.numax("policy sign app.wasm").expect(0, &[]);
+    folder.verdict(0, &[]);
+    let signed = Signed::parse(&folder.read(SIGNATURE), SIGNATURE).unwrap();
+    assert_eq!(
+        signed.statement.policy_sha256,
+        Statement::about("app", 0, b"", &marked(POLICY)).policy_sha256
+    );
+
+    folder.write("numax.toml", b"\n# caf\xe9");
+    folder.numax("run app.wasm").expect(2, &["numax.toml", "line 2 is not UTF-8"]);
 }

@@ -36,7 +36,9 @@ impl TlsFiles {
             if tokio::fs::metadata(path).await.is_ok_and(|it| !it.is_file()) {
                 return Err(format!("{} is not a regular file", path.display()));
             }
-            tokio::fs::read(path).await.map_err(|e| format!("cannot read {}: {e}", path.display()))
+            let bytes =
+                tokio::fs::read(path).await.map_err(|e| format!("cannot read {}: {e}", path.display()))?;
+            Ok(numax_text::decode(&bytes).lossy().into_bytes())
         }
         Ok([read(&self.cert).await?, read(&self.key).await?])
     }

@@ -28,7 +28,8 @@ impl Authority {
     /// The file holds no node's certificate of this authority, the node is revoked, or the file cannot be written.
     pub fn renew(&self, path: &Path, validity: Duration) -> Result<Issued, IdentityError> {
         let info = inspect(path)?;
-        let old = CertificateDer::from_pem_file(path).map_err(IdentityError::crypto)?;
+        let pem = files::read(path)?.unwrap_or_default();
+        let old = CertificateDer::from_pem_slice(pem.as_bytes()).map_err(IdentityError::crypto)?;
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(self.certified()?.cert);
         let issued_at =

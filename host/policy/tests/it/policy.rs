@@ -103,7 +103,7 @@ fn a_module_without_a_policy_is_told_the_command() {
     let error = Policy::load_beside(folder.path()).unwrap_err().to_string();
     assert!(error.contains("numax build"), "{error}");
 
-    std::fs::write(path_for(&module), [0xff, 0xfe]).unwrap();
+    std::fs::write(path_for(&module), b"# caf\xe9").unwrap();
     assert!(matches!(Policy::load_beside(&module), Err(PolicyError::Read { .. })));
 }
 

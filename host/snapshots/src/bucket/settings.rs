@@ -134,7 +134,7 @@ fn keys(variables: &AwsVariables) -> KeySource {
 /// The authorities of a file that a server's certificate may come from, besides the system's.
 fn authorities(path: &str) -> Result<Vec<Certificate>, SnapshotError> {
     let text = fs::read(path).map_err(|error| setting("AWS_CA_BUNDLE", format!("{path}: {error}")))?;
-    Certificate::from_pem_bundle(&text)
+    Certificate::from_pem_bundle(numax_text::decode(&text).lossy().as_bytes())
         .map_err(|_| setting("AWS_CA_BUNDLE", format!("{path} contains data that is not a PEM certificate")))
 }
 

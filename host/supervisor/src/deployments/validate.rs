@@ -44,9 +44,10 @@ fn check(name: &str, upload: &Upload) -> Result<Policy, String> {
             return Err(format!("{folder:?} is both a static file and the folder of {path:?}; rename one"));
         }
     }
-    let text =
-        str::from_utf8(&upload.policy).map_err(|_| "the policy is not UTF-8 text; send a TOML file")?;
-    let policy = Policy::parse(text, &format!("{name}.policy.toml")).map_err(|error| error.to_string())?;
+    let text = numax_text::decode(&upload.policy)
+        .strict()
+        .map_err(|_| "the policy is not UTF-8 text; send a TOML file")?;
+    let policy = Policy::parse(&text, &format!("{name}.policy.toml")).map_err(|error| error.to_string())?;
     if let Some(folder) = policy.fs().iter().find(|folder| folder.host.is_relative()) {
         return Err(format!(
             "the policy grants the relative folder {:?}; an uploaded module needs an absolute path on the node",

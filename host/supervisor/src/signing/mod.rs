@@ -87,7 +87,7 @@ impl Subject<'_> {
     /// # Errors
     /// If the cryptographic library fails.
     pub fn sign(self, key: &NodeKey, serial: u64) -> Result<Signed, IdentityError> {
-        let statement = Statement::about(self.name, serial, self.module, self.policy.text());
+        let statement = Statement::about(self.name, serial, self.module, self.policy.signed_text());
         Ok(Signed { signature: key.sign(&statement.message())?, public_key: key.public_key(), statement })
     }
 }
@@ -168,7 +168,8 @@ impl Verifier {
         if !self.trusts(signer)? {
             return Err(Reason::Untrusted(signer));
         }
-        let actual = Statement::about(subject.name, stated.serial, subject.module, subject.policy.text());
+        let actual =
+            Statement::about(subject.name, stated.serial, subject.module, subject.policy.signed_text());
         if actual.module != stated.module {
             return Err(Reason::OtherName(stated.module.clone()));
         }
@@ -200,7 +201,7 @@ impl Verifier {
 fn read(file: &Path) -> Result<Option<Signed>, Reason> {
     match numax_os::files::read_regular(file, MAX_SIGNATURE) {
         Ok(bytes) => Ok(Some(
-            Signed::parse(&String::from_utf8_lossy(&bytes), &file.display().to_string())
+            Signed::parse(&numax_text::decode(&bytes).lossy(), &file.display().to_string())
                 .map_err(|_| Reason::Malformed(file.to_owned()))?,
         )),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

@@ -17,8 +17,7 @@ pub(super) type Entries = BTreeMap<String, Entry>;
 
 /// Returns the entries, or the number of the first invalid line. The line itself may hold a secret.
 pub(super) fn parse(text: &str) -> Result<Entries, usize> {
-    // Files that were joined with `cat` have a byte order mark at the start of each part.
-    let lines = (1..).zip(text.lines().map(|line| line.trim_start_matches('\u{feff}').trim_start()));
+    let lines = (1..).zip(text.lines().map(str::trim_start));
     let entries = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
     entries.map(|(number, line)| entry(line).ok_or(number)).collect()
 }
@@ -51,7 +50,7 @@ mod tests {
 
     #[test]
     fn values_are_taken_literally() {
-        let text = "# note\r\nA=0\nA=1\r\n\nexport B = ' x '\n\u{feff}shop.C=\"a=b\"\nD=$A#\\n\nE=";
+        let text = "# note\r\nA=0\nA=1\r\n\nexport B = ' x '\nshop.C=\"a=b\"\nD=$A#\\n\nE=";
         let expected = [("A", "1"), ("B", " x "), ("D", "$A#\\n"), ("E", ""), ("shop.C", "a=b")];
         let entries = parse(text).unwrap();
         assert_eq!(Vec::from_iter(entries.iter().map(|(name, entry)| (&**name, &*entry.value))), expected);

@@ -4,7 +4,6 @@
 //! `secrets.dir`, then in `secrets.env_file`, then in its own environment. No error or warning contains a value.
 
 mod env_file;
-mod text;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -231,8 +230,8 @@ impl Sources {
             if bytes.len() as u64 > MAX_FILE_BYTES {
                 return Err(io::Error::other("it is larger than 1 MiB"));
             }
-            text::decode(&bytes).ok_or_else(|| {
-                io::Error::other("it is not UTF-8 text, or UTF-16 with a byte order mark; encode a binary value, for example as base64")
+            numax_text::decode(&bytes).strict().map_err(|error| {
+                io::Error::other(format!("{error}, or encode a binary value, for example as base64"))
             })
         };
         match read() {

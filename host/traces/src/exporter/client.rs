@@ -37,7 +37,7 @@ fn tls(settings: &Settings) -> Result<ClientConfig, StartError> {
         config.with_safe_default_protocol_versions().map_err(|error| StartError(error.to_string()))?;
     let config = config.with_root_certificates(roots);
     let Some((certificate, key_file)) = &settings.identity else { return Ok(config.with_no_client_auth()) };
-    let key = PrivateKeyDer::from_pem_file(key_file.path());
+    let key = PrivateKeyDer::from_pem_slice(read_pem(key_file)?.as_bytes());
     let key =
         key.map_err(|error| key_file.invalid(format!("cannot read a PEM key from that file: {error}")))?;
     let config = config.with_client_auth_cert(certificates(certificate)?, key);
@@ -46,8 +46,14 @@ fn tls(settings: &Settings) -> Result<ClientConfig, StartError> {
     })
 }
 
+fn read_pem(file: &Variable) -> Result<String, StartError> {
+    let bytes = std::fs::read(file.path())
+        .map_err(|error| file.invalid(format!("cannot read that PEM file: {error}")))?;
+    Ok(numax_text::decode(&bytes).lossy())
+}
+
 fn certificates(file: &Variable) -> Result<Vec<CertificateDer<'static>>, StartError> {
-    match CertificateDer::pem_file_iter(file.path()).and_then(Iterator::collect::<Result<Vec<_>, _>>) {
+    match CertificateDer::pem_slice_iter(read_pem(file)?.as_bytes()).collect::<Result<Vec<_>, _>>() {
         Ok(certificates) if certificates.is_empty() => Err(file.invalid("that file has no PEM certificate")),
         Ok(certificates) => Ok(certificates),
         Err(error) => Err(file.invalid(format!("cannot read PEM certificates from that file: {error}"))),

@@ -32,8 +32,8 @@ impl Remark {
         if let Ok(response) = ExportTraceServiceResponse::decode(body) {
             return Self::Otlp(response.partial_success.unwrap_or_default());
         }
-        let text = String::from_utf8_lossy(body);
-        let text = text.trim_start_matches('\u{feff}').trim();
+        let text = numax_text::decode(body).lossy();
+        let text = text.trim();
         match Self::from_json(text) {
             Some(partial) => Self::Otlp(partial),
             None if text.starts_with('<') => Self::WebPage,

@@ -3,7 +3,6 @@
 use crate::BuildError;
 use serde::Deserialize;
 use std::collections::BTreeMap;
-use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
@@ -33,7 +32,7 @@ struct Manifest {
 /// `package.json`, which a project of one file needs not have, and how to say what is wrong there.
 fn manifest(dir: &Path) -> Result<(Manifest, impl Fn(String) -> BuildError), BuildError> {
     let file = dir.join("package.json");
-    let text = match fs::read_to_string(&file) {
+    let text = match numax_text::read(&file) {
         Err(error) if error.kind() == ErrorKind::NotFound => "{}".into(),
         read => read.map_err(BuildError::io("read", &file))?,
     };
@@ -86,6 +85,7 @@ pub fn find(dir: &Path) -> Result<PathBuf, BuildError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     fn project(manifest: &str, files: &[&str]) -> tempfile::TempDir {
         let dir = tempfile::tempdir().unwrap();

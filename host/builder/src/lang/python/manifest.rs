@@ -2,7 +2,6 @@
 
 use crate::BuildError;
 use serde::Deserialize;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Files looked for when `pyproject.toml` names none.
@@ -63,7 +62,7 @@ impl Manifest {
         let file = dir.join("pyproject.toml");
         let wrong = |detail: String| BuildError::Manifest { file: file.clone(), detail };
         let parsed = if file.is_file() {
-            let text = fs::read_to_string(&file).map_err(BuildError::io("read", &file))?;
+            let text = numax_text::read(&file).map_err(BuildError::io("read", &file))?;
             toml::from_str(&text).map_err(|e| wrong(e.to_string()))?
         } else {
             PyProject::default()
@@ -99,6 +98,7 @@ fn name_of(requirement: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     fn read(files: &[(&str, &str)]) -> Result<Manifest, String> {
         let dir = tempfile::tempdir().unwrap();

@@ -55,13 +55,13 @@ impl Offer {
 fn read(project: &Project) -> (PathBuf, String) {
     let module = project.default_out();
     let own = policy::own(project, &module);
-    let text = fs::read_to_string(own.clone().unwrap_or_else(|| policy::path_for(&module)));
+    let text = numax_text::read(own.clone().unwrap_or_else(|| policy::path_for(&module)));
     (own.unwrap_or_else(|| project.dir.join("policy.toml")), text.unwrap_or_default())
 }
 
 /// Writes the extended policy. An unreadable file is kept, because the new text lacks its content.
 fn rewrite(file: &Path, text: &str) -> io::Result<()> {
-    match fs::read_to_string(file) {
+    match numax_text::read(file) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => fs::write(file, text),
     }

@@ -26,7 +26,7 @@ pub(super) struct Input {
 
 /// Reads all of them, so that a wrong line is known before anything runs.
 pub(super) fn read(path: &Path) -> Result<Vec<Input>, Failure> {
-    let text = std::fs::read_to_string(path)
+    let text = numax_text::read(path)
         .map_err(|error| Failure::failed(format!("reading {} failed: {error}", path.display())))?;
     let mut inputs: Vec<Input> = Vec::new();
     for (number, line) in text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty()) {

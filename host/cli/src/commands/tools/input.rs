@@ -48,8 +48,9 @@ impl Input {
             }
         };
         let name = path.display().to_string();
-        let (size, reader) =
-            open().map_err(|error| Failure::failed(format!("cannot read {name}: {error}")))?;
+        let (size, reader) = open()
+            .and_then(|(size, reader)| as_utf8(size, reader))
+            .map_err(|error| Failure::failed(format!("cannot read {name}: {error}")))?;
         Ok(Self { name, reader: BufReader::new(reader), size })
     }
 
@@ -64,4 +65,17 @@ impl Input {
         read().map_err(|error| Failure::failed(format!("cannot read {}: {error}", self.name)))?;
         Ok(chunk.into())
     }
+}
+
+/// UTF-8 can be cut into chunks at any line end, and the node decodes each chunk. Other text has to be decoded as a whole.
+fn as_utf8(size: u64, mut reader: Box<dyn Rereadable>) -> io::Result<(u64, Box<dyn Rereadable>)> {
+    let mut bytes = Vec::new();
+    reader.rewind()?;
+    reader.by_ref().take(1).read_to_end(&mut bytes)?;
+    if !str::from_utf8(&bytes).is_err_and(|error| error.error_len().is_some()) {
+        return Ok((size, reader));
+    }
+    reader.read_to_end(&mut bytes)?;
+    let text = numax_text::decode(&bytes).strict()?;
+    Ok((text.len() as u64, Box::new(io::Cursor::new(text))))
 }

@@ -164,11 +164,11 @@ fn a_wrong_encoding_or_character_is_named() {
     let site = Site::new();
     let _node = site.serve("d", "");
     let good = line("registers", "k", json!("a\u{a0}b"));
-    for mark in ["", "\u{feff}"] {
-        for bytes in [u16::to_le_bytes, u16::to_be_bytes] {
-            let text = Vec::from_iter(format!("{mark}{good}").encode_utf16().flat_map(bytes));
-            import(&site, text, "").expect(1, &["line 1: the text is UTF-16", "iconv"]);
-        }
+    for bytes in [u16::to_le_bytes, u16::to_be_bytes] {
+        let utf16 = |text: &str| text.encode_utf16().flat_map(bytes).collect::<Vec<_>>();
+        import(&site, utf16(&good), "").expect(1, &["line 1 is not UTF-8"]);
+        import(&site, utf16(&format!("\u{feff}{good}{good}")), "").expect(0, &[]);
+        assert_eq!(value(&site, "k"), "a\u{a0}b");
     }
     for (bad, words) in [
         (format!("\u{a0}{good}"), "column 1 has a no-break space"),
@@ -182,7 +182,7 @@ fn a_wrong_encoding_or_character_is_named() {
     ] {
         import(&site, format!("{good}{bad}"), "").expect(1, &["line 2:", words]);
     }
-    import(&site, b"{\"family\":\xa0\"registers\"}", "").expect(1, &["no-break space", "not UTF-8"]);
+    import(&site, b"{\"family\":\xa0\"registers\"}", "").expect(1, &["line 1 is not UTF-8"]);
     import(&site, format!("{good}\u{feff}{good}"), "").expect(0, &[]);
     assert_eq!(value(&site, "k"), "a\u{a0}b");
 }

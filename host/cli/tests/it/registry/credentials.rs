@@ -165,6 +165,9 @@ fn the_file_may_have_null_values_and_a_byte_order_mark() {
     let auths = json!({ setup.registry.address.to_string(): { "auth": LOGIN }, "other.example": null });
     setup.write(".docker/config.json", format!("\u{feff}{}", json!({ "auths": auths, "credHelpers": null })));
     setup.push();
-    setup.write(".docker/config.json", b"\xff\xfe{\0}\0");
-    setup.assert_problem("it is encoded in UTF-16");
+    let marked = format!("\u{feff}{}", json!({ "auths": auths }));
+    setup.write(".docker/config.json", marked.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>());
+    setup.push();
+    setup.write(".docker/config.json", b"{\0}\0");
+    setup.assert_problem("line 1 is not UTF-8");
 }
