@@ -4,7 +4,7 @@ replicas: 3
 # How many pods vote on claims, counted from pod 0. The default is `replicas`, but at most 3. With 0, the chart names no voters.
 # Before you lower `replicas` below this number, lower this number: see "Scale down" in the guide.
 voters: null
-# Allows an upgrade that deletes the pods that a majority of the voters needs. Claims can then fail for good.
+# Allows an upgrade or a reinstall that leaves out the pods that a majority of the voters needs. Claims can then fail for good.
 ignoreVoters: false
 
 image:
@@ -47,6 +47,11 @@ config: ""
 service:
   type: ClusterIP
   port: 80
+  # For NodePort and LoadBalancer. Local keeps the clients' addresses, but only machines that run a pod accept connections.
+  # With Cluster, all machines accept them, and modules see the machines' addresses instead of the clients'.
+  externalTrafficPolicy: Local
+  # Such as the settings of a cloud's load balancer.
+  annotations: {}
 
 # How many pods may be evicted at once.
 maxUnavailable: 1

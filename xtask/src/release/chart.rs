@@ -34,6 +34,7 @@ pub fn check() -> Result<()> {
         ("image.repository=", "set image.repository"),
         ("replicaCount=3", "replicaCount"),
         ("releases.trustedKeys={release.key}", "trustedKeys"),
+        ("service.externalTrafficPolicy=local", "externalTrafficPolicy"),
         ("voters=4", "voters is greater than replicas"),
     ] {
         expect_failure(&mut helm(&["template", RELEASE, "--set", value])?, message)?;
@@ -42,6 +43,9 @@ pub fn check() -> Result<()> {
         ("replicas=5", "NX_VOTERS, value: \"shop-0,shop-1,shop-2\"}"),
         ("releases=null", "kind: StatefulSet"),
         ("voters=1", "NX_VOTERS, value: \"shop-0\"}"),
+        ("service.type=LoadBalancer", "externalTrafficPolicy: Local"),
+        ("service.type=NodePort,service.externalTrafficPolicy=Cluster", "externalTrafficPolicy: Cluster"),
+        ("service.annotations.scheme=internal", r#"annotations: {"scheme":"internal"}"#),
         ("image.tag=20270103", "shop:20270103\""),
         ("serviceAccountName=backup", "serviceAccountName: \"backup\""),
     ] {
@@ -49,15 +53,47 @@ pub fn check() -> Result<()> {
         ensure!(manifests.contains(rendered), "--set {value} does not render {rendered}");
     }
     expect_failure(&mut helm(&["template", RELEASE, "--set-json", "image.tag=1.0"])?, "quote it")?;
-    check_scale_down()
+    check_scale_down()?;
+    check_rollback()
 }
 
-/// Upgrades a copy of the chart in which a value stands for the StatefulSet that Helm would read from the cluster.
+/// A rollback fails if the hook of the old revision has the name of an object of the running one.
+fn check_rollback() -> Result<()> {
+    let config_maps = |values: &str, hooks: bool| -> Result<Vec<Value>> {
+        let mut objects = objects(&["--set", values])?;
+        let is_hook = |object: &Value| object["metadata"]["annotations"]["helm.sh/hook"] == "pre-rollback";
+        objects.retain(|object| object["kind"] == "ConfigMap" && is_hook(object) == hooks);
+        Ok(objects.iter().map(|object| object["metadata"]["name"].clone()).collect())
+    };
+    for (running, old, is_refused) in [
+        ("replicas=3", "replicas=1", true),
+        ("replicas=2", "replicas=1", true),
+        ("replicas=5,voters=5", "replicas=2", true),
+        ("replicas=5,voters=5", "replicas=3", false),
+        ("replicas=3", "replicas=2", false),
+        ("replicas=3", "replicas=0", false),
+        ("replicas=3,voters=1", "replicas=1", false),
+        ("replicas=3,voters=0", "replicas=1", false),
+    ] {
+        let markers = config_maps(running, false)?;
+        let collides = config_maps(old, true)?.iter().any(|hook| markers.contains(hook));
+        ensure!(collides == is_refused, "a rollback from {running} to {old}: refused is {collides}");
+    }
+    Ok(())
+}
+
+/// Installs and upgrades a copy of the chart that reads no cluster. A value stands for the StatefulSet, and three volumes exist.
 fn check_scale_down() -> Result<()> {
     let copy = tempfile::tempdir()?;
     shell::run(shell::program("cp").args(["-R", &format!("{CHART}/.")]).arg(copy.path()))?;
-    let running = r#"{{ define "numax.running" }}{{ toJson .Values.global }}{{ end }}"#;
-    fs::write(copy.path().join("templates/_running.tpl"), running)?;
+    let lookups = r#"{{ define "numax.running" }}{{ toJson .Values.global }}{{ end }}
+        {{ define "numax.nextVolume" }}{{ if lt (int .Values.replicas) 3 }}{"kind": "claim"}{{ else }}{}{{ end }}{{ end }}"#;
+    fs::write(copy.path().join("templates/_running.tpl"), lookups)?;
+    let install =
+        |values| helm_on(copy.path(), &["template", RELEASE, "--set", values, "--set-json", "global={}"]);
+    expect_failure(&mut install("replicas=1")?, "data-shop-1 belongs to an earlier install")?;
+    shell::output(&mut install("replicas=1,ignoreVoters=true")?)?;
+    shell::output(&mut install("replicas=3")?)?;
     let set = |replicas: u8, voters: &str, revision: &str| {
         let pod =
             json!({ "spec": { "containers": [{ "env": [{ "name": "NX_VOTERS", "value": voters }] }] } });

@@ -42,6 +42,9 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- if and $isRollingOut (lt $replicas (int (dig "spec" "replicas" 0 $running))) }}
 {{- fail (printf "the last upgrade has not reached all pods, so a change of the voters may still need them. Wait for `kubectl rollout status statefulset %s` before you lower replicas. %s" .Release.Name $help) }}
 {{- end }}
+{{- if and .Release.IsInstall (include "numax.nextVolume" . | fromJson) }}
+{{- fail (printf "the volume data-%s-%d belongs to an earlier install with more pods, which may be voters or hold the only copy of a write. Install with as many replicas as there are volumes. %s" .Release.Name $replicas $help) }}
+{{- end }}
 {{- if and .Release.IsUpgrade (not $running) $isDefault (eq $replicas 1) }}
 {{- fail (printf "Helm cannot see the running voters, and a single pod is no majority of two or more. If only pod 0 votes, set voters=1. %s" $help) }}
 {{- end }}
