@@ -21,8 +21,9 @@ COPY --from=binary --chmod=755 /numax /usr/local/bin/numax
 COPY --from=base --chown=65532:65532 /home/nonroot /data
 USER 65532:65532
 WORKDIR /data
-ENV NX_DATASTORE_PATH=/data/store
-ENV NX_HTTP=0.0.0.0:8080
+# numax.toml overrides these two, unlike NX_DATASTORE_PATH and NX_HTTP.
+ENV NX_DEFAULT_DATASTORE_PATH=/data/store
+ENV NX_DEFAULT_HTTP=0.0.0.0:8080
 ENV XDG_CACHE_HOME=/data/cache
 VOLUME /data
 EXPOSE 8080 9000/tcp 9000/udp

@@ -11,7 +11,7 @@ use numax_store_tools::escape::{escape, unescape};
 use numax_store_tools::import::Import;
 use numax_store_tools::names;
 
-/// An error names a line of the file. Names and values are taken literally, and quotes make a value unambiguous.
+/// An error names a line of the file. Names and values are taken literally, and single quotes make a value unambiguous.
 pub(crate) fn env(input: Bytes) -> bool {
     let Ok(text) = numax_text::decode(&input).strict() else { return false };
     let parsed = env_file::parse(&text);
@@ -20,8 +20,8 @@ pub(crate) fn env(input: Bytes) -> bool {
     };
     for (name, entry) in entries {
         assert!(!name.is_empty() && text.contains(&name) && text.contains(&entry.value));
-        if !entry.value.contains('"') {
-            let quoted = &env_file::parse(&format!("A=\"{}\"", entry.value)).unwrap()["A"];
+        if !entry.value.contains('\'') {
+            let quoted = &env_file::parse(&format!("A='{}'", entry.value)).unwrap()["A"];
             assert_eq!((&quoted.value, quoted.ambiguity), (&entry.value, None));
         }
     }

@@ -130,6 +130,14 @@ pub enum BuildError {
         /// Beside the component.
         beside: PathBuf,
     },
+    /// The project has a policy under both of its possible names.
+    #[error("the project has two policies, {} and {}; remove one", named.display(), general.display())]
+    AmbiguousPolicy {
+        /// `NAME.policy.toml`.
+        named: PathBuf,
+        /// `policy.toml`.
+        general: PathBuf,
+    },
     /// The component would replace something that is not WebAssembly.
     #[error("{} exists and is not a WebAssembly file, so it was not replaced. Move it, or name another file with --out", file.display())]
     OutputTaken {

@@ -2,6 +2,7 @@
 
 use crate::wit::write_changed;
 use crate::{BuildError, Project};
+use numax_os::files::with_real_parent;
 use numax_policy::{BUILT, Policy, in_project};
 use numax_runtime::Artifact;
 use sha2::{Digest as _, Sha256};
@@ -15,7 +16,13 @@ pub fn path_for(wasm: &Path) -> PathBuf {
 
 /// The project's own policy, if somebody wrote one: `NAME.policy.toml` or `policy.toml` in its folder.
 pub fn own(project: &Project, wasm: &Path) -> Option<PathBuf> {
-    in_project(&project.dir, &project.name).into_iter().find(|p| p.is_file() && *p != path_for(wasm))
+    in_project(&project.dir, &project.name).into_iter().find(|p| p.is_file() && !is_copy(p, wasm))
+}
+
+/// Whether a file is the policy beside `wasm`, however the two paths are written.
+fn is_copy(file: &Path, wasm: &Path) -> bool {
+    let copy = path_for(wasm);
+    file == copy || with_real_parent(file).is_some_and(|file| Some(file) == with_real_parent(&copy))
 }
 
 /// Puts a policy beside `wasm`: the project's [`own`], else the least that the component's imports ask for. One that a build
@@ -44,21 +51,20 @@ pub fn ensure(project: &Project, wasm: &Path) -> Result<PathBuf, BuildError> {
 
 /// The text of the project's [`own`] policy. It is checked here: an error in the copy would name a file that nobody should edit.
 pub(crate) fn read_own(project: &Project, wasm: &Path) -> Result<Option<String>, BuildError> {
+    let [named, general] = in_project(&project.dir, &project.name);
+    // With `--out` in the project's folder, the first file is the copy that a build writes.
+    if named.is_file() && general.is_file() && !is_copy(&named, wasm) {
+        return Err(BuildError::AmbiguousPolicy { named, general });
+    }
     let Some(own) = own(project, wasm) else { return Ok(None) };
     let text = numax_text::read(&own).map_err(BuildError::io("read", &own))?;
     Policy::parse(&text, &own.display().to_string())?;
     Ok(Some(text))
 }
 
-/// Lines for people that say what the policy beside `wasm` grants, if nobody wrote it; or which of two counts.
+/// Lines for people that say what the policy beside `wasm` grants, if nobody wrote it.
 pub(crate) fn unasked(project: &Project, wasm: &Path) -> Vec<String> {
     let path = path_for(wasm);
-    if in_project(&project.dir, &project.name).iter().all(|it| it.is_file() && *it != path) {
-        let name = &project.name;
-        return vec![format!(
-            "warning: policy.toml is ignored because {name}.policy.toml exists; remove one"
-        )];
-    }
     let made = own(project, wasm).is_none() && numax_text::read(&path).is_ok_and(|text| is_as_built(&text));
     let Some(policy) = Policy::load(&path).ok().filter(|_| made) else { return Vec::new() };
     let grants = policy.grants();
@@ -143,14 +149,14 @@ mod tests {
     }
 
     #[test]
-    fn a_policy_named_like_the_module_wins() {
+    fn two_policies_in_a_project_fail_the_build() {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join("policy.toml"), "# general\n").unwrap();
         fs::write(dir.path().join("app.policy.toml"), "# special\n").unwrap();
         fs::create_dir_all(dir.path().join("target")).unwrap();
-        let beside = ensure(&project(dir.path()), &dir.path().join("target/app.wasm")).unwrap();
-        assert!(fs::read_to_string(beside).unwrap().ends_with("# special\n"));
-        let said = unasked(&project(dir.path()), &dir.path().join("target/app.wasm"));
-        assert!(said.concat().contains("policy.toml is ignored"), "{said:?}");
+        let build = || ensure(&project(dir.path()), &dir.path().join("target/app.wasm"));
+        assert!(matches!(build(), Err(BuildError::AmbiguousPolicy { .. })));
+        fs::remove_file(dir.path().join("policy.toml")).unwrap();
+        assert!(fs::read_to_string(build().unwrap()).unwrap().ends_with("# special\n"));
     }
 }

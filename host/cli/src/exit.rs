@@ -70,7 +70,7 @@ impl Failure {
             PolicyError::Missing { .. } => Self::new(DENIED, error),
             PolicyError::Invalid(error) => Self::toml(FAILED, error),
             PolicyError::Folder { .. } | PolicyError::Source { .. } => Self::usage(error),
-            PolicyError::Read { .. } => Self::failed(error),
+            PolicyError::Read { .. } | PolicyError::Outdated { .. } => Self::failed(error),
         }
     }
 

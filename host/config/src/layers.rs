@@ -3,24 +3,15 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use numax_policy::text::suggest;
 use numax_policy::toml_reader;
 use numax_policy::toml_report::TomlError;
 use numax_snapshots::AwsVariables;
 
 use crate::file::{self, FileLayer};
 use crate::older::{self, Successor};
-use crate::settings::{KEYS, Key, Said};
+use crate::settings::{Key, Said};
+use crate::variables::{self, CONFIG_VARIABLE, DEFAULT_VARIABLES};
 use crate::{ConfigError, NodeConfig, Source};
-
-/// The variable that names the file.
-const CONFIG_VARIABLE: &str = "NX_CONFIG";
-
-/// Holds the API's admin token. It is not a setting, so it has no flag and is never shown.
-pub const API_TOKEN_VARIABLE: &str = "NX_API_TOKEN";
-
-/// Holds the API's read-only token.
-pub const API_READ_TOKEN_VARIABLE: &str = "NX_API_READ_TOKEN";
 
 /// What a configuration is made from.
 #[derive(Debug, Default)]
@@ -40,6 +31,7 @@ pub struct Inputs {
 /// # Errors
 /// An unreadable or wrong file, wrong flags, wrong variables; for the file all that is wrong.
 pub fn load(inputs: &Inputs) -> Result<NodeConfig, ConfigError> {
+    variables::refuse_misspelt(&inputs.variables)?;
     let (path, text) = read_file(inputs)?;
     let name = path.display().to_string();
     let layer = toml_reader::read(&name, &text, &file::sections(), |root| file::read(root, &path))
@@ -51,20 +43,6 @@ pub fn load(inputs: &Inputs) -> Result<NodeConfig, ConfigError> {
     }
     let warnings = resolver.warnings()?;
     Ok(NodeConfig { aws: inputs.aws.clone(), file: path, modules: layer.modules, warnings, ..config })
-}
-
-/// The environment variables that numax itself reads. Guests never inherit them.
-pub fn own_variables() -> impl Iterator<Item = &'static str> {
-    KEYS.iter().map(|key| key.variable).chain([CONFIG_VARIABLE, API_TOKEN_VARIABLE, API_READ_TOKEN_VARIABLE])
-}
-
-/// Variables that begin like ours and set nothing, each with the one that may have been meant.
-#[must_use]
-pub fn unknown_variables(inputs: &Inputs) -> Vec<(String, Option<&'static str>)> {
-    let known: Vec<_> = own_variables().collect();
-    let unknown = inputs.variables.keys().filter(|name| !known.contains(&name.as_str()));
-    let unknown = unknown.filter(|name| older::VARIABLES.iter().all(|(old, _)| old != name));
-    unknown.map(|name| (name.clone(), suggest(name, &known))).collect()
 }
 
 /// The file and its text; an absent default file is an empty one.
@@ -143,6 +121,11 @@ impl Resolver<'_> {
         if let Some(entry) = self.layer.entries.get(key.flag) {
             let source = self.file_source(entry.span.start);
             said.push(Said { words: entry.words.clone(), source, span: Some(entry.span.clone()) });
+        }
+        if let Some((name, _)) = DEFAULT_VARIABLES.into_iter().find(|(_, flag)| *flag == key.flag)
+            && let Some(text) = self.inputs.variables.get(name)
+        {
+            said.push(Said { words: split(text), source: Source::DefaultVariable(name), span: None });
         }
         if !key.default.is_empty() {
             let words = key.default.iter().map(ToString::to_string).collect();

@@ -18,6 +18,7 @@ mod older;
 mod settings;
 mod snapshots;
 mod values;
+mod variables;
 mod written;
 
 use std::collections::BTreeMap;
@@ -29,9 +30,7 @@ use numax_policy::{Policy, PolicyError, path_for};
 use numax_runtime::Guarantee;
 use numax_runtime::Stdin;
 
-pub use layers::{
-    API_READ_TOKEN_VARIABLE, API_TOKEN_VARIABLE, Inputs, load, own_variables, unknown_variables,
-};
+pub use layers::{Inputs, load};
 pub use live::{entry_warning, follow};
 pub use older::older_flags;
 pub use settings::{KEYS, Key, Layers, NodeConfig, Said};
@@ -39,6 +38,7 @@ pub use values::{
     Address, ByteSize, CongestionControl, CopiesShort, CopyCount, DiscoveryMode, Durability, Engine,
     HeadSize, HeaderCount, LogFormat, LogLevel, Timeout, Transport, is_variable_name,
 };
+pub use variables::{API_READ_TOKEN_VARIABLE, API_TOKEN_VARIABLE, own_variables, unknown_variables};
 pub use written::{Show, template};
 
 /// Where a value came from.
@@ -46,6 +46,8 @@ pub use written::{Show, template};
 pub enum Source {
     /// Nobody said anything.
     Default,
+    /// An environment variable that replaces the default, and that `numax.toml` overrides.
+    DefaultVariable(&'static str),
     /// `numax.toml`, with the line.
     File {
         /// The file as it was named.
@@ -64,7 +66,7 @@ impl std::fmt::Display for Source {
         match self {
             Self::Default => f.write_str("default"),
             Self::File { path, line } => write!(f, "{}:{line}", path.display()),
-            Self::Variable(name) | Self::Flag(name) => f.write_str(name),
+            Self::DefaultVariable(name) | Self::Variable(name) | Self::Flag(name) => f.write_str(name),
         }
     }
 }

@@ -75,6 +75,11 @@ fn take_over(in_force: &watch::Sender<NodeConfig>, new: &NodeConfig) -> Vec<Stri
         let (section, name) = (key.section, key.name);
         match (was.first(), is.first()) {
             (Some(Said { source: Source::Flag(_) | Source::Variable(_), .. }), _) => {}
+            // The file is read without the variables, so its silence shows as the built-in default.
+            (
+                Some(Said { source: Source::DefaultVariable(_), .. }),
+                Some(Said { source: Source::Default, .. }),
+            ) => {}
             (was, is) if was.map(|said| &said.words) == is.map(|said| &said.words) => {}
             // Never back to a default: a file that is half written must not let every peer in.
             (_, Some(Said { source: Source::File { .. }, .. })) if key.live => {

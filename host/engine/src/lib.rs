@@ -29,7 +29,7 @@ pub use compiled::{Compiled, Loaded};
 pub use config::{Allocation, WasmConfig};
 pub use engine::WasmEngine;
 pub use heap::CountingAllocator;
-pub use pool::{TABLE_ELEMENTS, TABLES_PER_SLOT};
+pub use pool::{INSTANCE_ADDRESS_SPACE, TABLE_ELEMENTS, TABLES_PER_SLOT};
 pub use preinit::{Preinit, Preinitialised};
 pub use profile::Profiles;
 pub use source::{Gone, Source, read_module};

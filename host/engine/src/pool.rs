@@ -39,7 +39,7 @@ const RESIDENT_STACK: u64 = 16 << 10;
 const KEPT: u64 = 4;
 
 /// Address space of one memory slot: what wasmtime reserves for a 32-bit memory, and its guard.
-const SLOT: u64 = (4 << 30) + (32 << 20);
+pub const INSTANCE_ADDRESS_SPACE: u64 = (4 << 30) + (32 << 20);
 
 /// How an engine runs calls between a guest and the host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -131,7 +131,7 @@ pub(crate) fn pooled_report(instances: u32) -> String {
 /// Whether a limit on this process's address space leaves room for that many slots and as much again for everything
 /// else. What the machine itself cannot give shows when the engine reserves it.
 pub(crate) fn address_space(instances: u32) -> Result<(), String> {
-    let bytes = SLOT.saturating_mul(u64::from(instances)).saturating_mul(2);
+    let bytes = INSTANCE_ADDRESS_SPACE.saturating_mul(u64::from(instances)).saturating_mul(2);
     match numax_os::process::address_limit() {
         Some(limit) if limit < bytes => Err(format!(
             "pooled instances need {} GiB of address space, but the limit is {}; raise `ulimit -v` to use them",

@@ -3,6 +3,7 @@
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use crate::diff::Diff;
 use crate::policy::{BUILT, Policy};
 use crate::toml_report::TomlError;
 
@@ -47,6 +48,17 @@ pub enum PolicyError {
         path: String,
         /// Why.
         source: io::Error,
+    },
+    /// The copy that a build put beside the module grants something that the project's policy no longer does.
+    #[error(
+        "{copy} grants more than {own}, which has changed since the last build; run `numax build`, or choose one \
+         with --policy"
+    )]
+    Outdated {
+        /// The file beside the module.
+        copy: String,
+        /// The project's file.
+        own: String,
     },
     /// The file is wrong.
     #[error("{0}")]
@@ -104,7 +116,7 @@ impl Policy {
     /// Reads the policy beside a module (see [`path_for`]).
     ///
     /// # Errors
-    /// [`PolicyError::Missing`] if there is none, or as [`Policy::load_regular`].
+    /// [`PolicyError::Missing`] if there is none, [`PolicyError::Outdated`], or as [`Policy::load_regular`].
     pub fn load_beside(module: &Path) -> Result<Self, PolicyError> {
         let path = path_for(module);
         match Self::load_regular(&path) {
@@ -118,8 +130,21 @@ impl Policy {
                     path: path.display().to_string(),
                 })
             }
-            other => other,
+            other => other?.unless_outdated(module),
         }
+    }
+
+    /// Someone who removes a grant from the project's policy expects that the module no longer has it.
+    fn unless_outdated(self, module: &Path) -> Result<Self, PolicyError> {
+        let Some(own) = Self::newer_source(module) else { return Ok(self) };
+        let copy = path_for(module).display().to_string();
+        // It is parsed as the next copy, so that the folders of both count from the same place.
+        let next = read_text(&own).ok().and_then(|text| Self::parse(&format!("{BUILT}\n{text}"), &copy).ok());
+        if next.is_some_and(|next| Diff::revokes(&self, &next)) {
+            let own = own.canonicalize().unwrap_or(own).display().to_string();
+            return Err(PolicyError::Outdated { copy, own });
+        }
+        Ok(self)
     }
 
     /// The project's own policy, if the copy of it that `numax build` put beside the module is older: edits count from the

@@ -41,8 +41,11 @@ pub use grant::{AuditLog, LockMetrics, ModuleCounters, ModuleGrant};
 pub use jobs::JobRunner;
 pub use module::{
     Artifact, DocumentAccess, Engine, EngineConfig, Module, ModuleKind, ModuleOptions, Permission,
+    security_warning,
 };
-pub use numax_engine::{Allocation, CountingAllocator, Preinit, Preinitialised, compile_for_parent};
+pub use numax_engine::{
+    Allocation, CountingAllocator, INSTANCE_ADDRESS_SPACE, Preinit, Preinitialised, compile_for_parent,
+};
 pub use numax_limits::{Guarantee, Quota, QuotaUse};
 pub use numax_sql::{
     Answer as SqlAnswer, Error as SqlError, Rebuild, Status as SqlStatus, Value as SqlValue,

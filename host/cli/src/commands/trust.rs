@@ -90,6 +90,9 @@ pub(crate) struct RevokeArgs {
     /// Datastore of another node, which sends the revocation to the rest of the cluster
     #[arg(long, visible_aliases = ["datastore-path", "data"], value_name = "DIR")]
     datastore: Option<PathBuf>,
+    /// Revoke a full id that neither issued.txt nor the node knows, for example after issued.txt was lost
+    #[arg(long)]
+    unlisted: bool,
 }
 
 pub(crate) fn invite(args: &InviteArgs) -> Result<(), Failure> {
@@ -181,21 +184,28 @@ pub(crate) fn renew(args: &RenewArgs) -> Result<(), Failure> {
 
 pub(crate) fn revoke(args: &RevokeArgs) -> Result<(), Failure> {
     let authority = Authority::open(&args.ca).map_err(Failure::failed)?;
-    let ((node, record), known) = match issued::find(&args.ca, &args.node) {
+    let ((node, record), mut known) = match issued::find(&args.ca, &args.node) {
         Ok(issued) => (issued, None),
         Err(error) => {
             let known = look_up(args, &args.node)?.ok_or_else(|| Failure::usage(error))?;
             (issued::find(&args.ca, &known.node.id).map_err(Failure::usage)?, Some(known))
         }
     };
+    // The revocation of a listed id does not wait for a node that may hang.
+    if record.is_none() && known.is_none() {
+        known = look_up(args, &node.to_string())?;
+        if known.is_none() && !args.unlisted {
+            return Err(Failure::usage(format!(
+                "nothing was revoked: neither {} nor the node of --data knows the id {node}; compare it with `numax \
+                 peers`, and pass --unlisted if it is correct",
+                issued::path(&args.ca).display()
+            )));
+        }
+    }
     let list = authority.revoke(node).map_err(Failure::failed)?;
     print(&format!("revoked {node}"));
-    match record {
-        Some(record) => eprintln!("that is the node which {record}"),
-        None => eprintln!(
-            "warning: {} does not list this id; if you mistyped it, the intended node is not revoked",
-            issued::path(&args.ca).display()
-        ),
+    if let Some(record) = record {
+        eprintln!("that is the node which {record}");
     }
     match &args.datastore {
         Some(datastore) => {
@@ -213,7 +223,6 @@ pub(crate) fn revoke(args: &RevokeArgs) -> Result<(), Failure> {
             list.display()
         ),
     }
-    // A revocation by id does not wait for a node that may hang.
     let known = known.or_else(|| look_up(args, &node.to_string()).ok()?);
     let (warning, was_checked) =
         known.map_or((None, false), |known| (known.vote_warning, known.vote_checked));

@@ -58,9 +58,15 @@ fn a_node_is_invited_renewed_and_revoked_without_a_restart() {
     prints(folder, "peers --data a", "certificate expires within 20d");
 
     numax("ca revoke b").expect(2, &["is not a node id"]);
-    numax(&format!("ca revoke {}", "0".repeat(64))).expect(0, &["does not list this id"]);
+    let unknown = "0".repeat(64);
+    numax(&format!("ca revoke {unknown}")).expect(2, &["nothing was revoked", "--unlisted"]);
+    numax(&format!("ca revoke {unknown} --data a")).expect(2, &["nothing was revoked"]);
+    assert!(!folder.join("ca/revoked.txt").exists());
+    numax(&format!("ca revoke {unknown} --unlisted")).expect(0, &[]);
     numax(&format!("ca revoke {}", &node[..8]))
         .expect(0, &["joined from 127.0.0.1", "no node has the revocation yet"]);
+    // The node knows the id, so the authority's list is not needed.
+    fs::remove_file(folder.join("ca/issued.txt")).unwrap();
     numax(&format!("ca revoke {node} --data a")).expect(0, &["forwards the revocation"]);
     b.line("is revoked");
     prints(folder, "peers --data a", "revoked");

@@ -23,13 +23,31 @@ fn a_configuration_is_written_checked_and_shown() {
     assert!(all.contains(&format!("path = {:?}", app.with_file_name(".numax/data"))), "{all}");
     assert!(all.contains("max_body = \"16MiB\"  # default\n"), "{all}");
     run(at, &["config", "validate", "--max-instances", "0"]).expect(2, &["from 1 to"]);
-    run_with(at, &["config", "validate"], &[("NX_LISTN", "x")]).expect(0, &["did you mean NX_LISTEN"]);
+    run_with(at, &["config", "validate"], &[("NX_LISTN", "x")]).expect(2, &["did you mean NX_LISTEN"]);
     fs::write(at.join("twice.toml"), "[[module]]\npath = \"app.wasm\"\n".repeat(2)).unwrap();
     run(at, &["config", "validate", "--config", "twice.toml"]).expect(2, &["two modules are called app"]);
 
     fs::write(at.join("app.policy.toml"), "version = 1\n[capabilities]\nradnom = true\n").unwrap();
     run(at, &["config", "validate"])
         .expect(1, &["app.policy.toml:3:1", "did you mean `capabilities.random`?"]);
+}
+
+#[test]
+fn the_file_overrides_the_variables_of_the_image() {
+    let folder = tempfile::tempdir().unwrap();
+    let dockerfile = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../Dockerfile")).unwrap();
+    let image: Vec<_> =
+        dockerfile.lines().filter_map(|line| line.strip_prefix("ENV ")?.split_once('=')).collect();
+    let effective = || run_with(folder.path(), &["config", "show"], &image).expect(0, &[]).out;
+    let shown = effective();
+    assert!(
+        shown.contains("path = \"/data/store\"") && shown.contains("listen = \"0.0.0.0:8080\""),
+        "{shown}"
+    );
+    fs::write(folder.path().join("numax.toml"), "storage.path = '/mnt/disk'\nhttp.listen = '127.0.0.1:81'")
+        .unwrap();
+    let shown = effective();
+    assert!(shown.contains("path = \"/mnt/disk\"") && shown.contains("listen = \"127.0.0.1:81\""), "{shown}");
 }
 
 #[test]

@@ -76,7 +76,7 @@ fn who_has_edited_a_policy_that_does_not_count_yet_is_told() {
     let (built, source) = (folder.join("web.policy.toml"), project.path().join("policy.toml"));
     let policy = std::fs::read_to_string(&built).unwrap();
     std::fs::write(&built, format!("{}\n{policy}", numax_policy::BUILT)).unwrap();
-    std::fs::write(&source, policy).unwrap();
+    std::fs::write(&source, &policy).unwrap();
     let _node = node(folder, "d");
     let commands: [&[&str]; 3] = [
         &["reload", "web", "--data", "d"],
@@ -88,8 +88,12 @@ fn who_has_edited_a_policy_that_does_not_count_yet_is_told() {
             .map(|args| run(folder, args).expect(0, &[]).err.contains("policy.toml differs from the copy"))
     };
     assert_eq!(told(), [false; 3]);
-    std::fs::write(&source, "version = 1\n").unwrap();
+    std::fs::write(&source, format!("{policy}time = true\n")).unwrap();
     assert_eq!(told(), [true; 3]);
+    std::fs::write(&source, "version = 1\n").unwrap();
+    for args in commands {
+        run(folder, args).expect(1, &["web.policy.toml grants more than"]);
+    }
 }
 
 #[test]

@@ -1,5 +1,6 @@
-//! The program on a restricted machine: a memory limit, a `noexec` cache, a full disk, and a working folder that it cannot enter.
+//! The program on a restricted machine: limits on memory and address space, a `noexec` cache, a full disk, and a working folder that it cannot enter.
 
+use super::guests::{ask, guests};
 use super::program::{Ended, Running};
 use std::fs;
 use std::path::Path;
@@ -39,6 +40,29 @@ fn with_own_mounts(folder: &Path, text: &str) -> Option<Ended> {
         return None;
     }
     Some(run(text).unwrap().into())
+}
+
+#[test]
+fn a_node_serves_within_a_limit_on_its_address_space_or_refuses_to_start() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    guests(folder);
+    let limited = |gib: u64, flags: &str| {
+        let text = format!(r#"ulimit -v {}; exec "$0" run web.wasm --http 127.0.0.1:0 {flags}"#, gib << 20);
+        let mut command = script(Command::new("sh"), folder, &text);
+        command.env("XDG_CACHE_HOME", numax_testing::cache_home());
+        command
+    };
+    for (gib, flags, words) in [
+        (4, "", "limited to 4096 MiB"),
+        (32, "", "--max-instances 5"),
+        (128, "--max-instances 100", "--max-instances 29"),
+    ] {
+        Ended::from(limited(gib, flags).output().unwrap()).expect(1, &["ulimit -v", words]);
+    }
+    let mut node = Running::of(folder, "node", limited(128, ""));
+    node.line("allows 29 instances");
+    assert!(ask(&mut node, "POST /instance").0.starts_with("HTTP/1.1 200"));
 }
 
 #[test]

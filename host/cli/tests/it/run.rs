@@ -153,16 +153,14 @@ fn a_run_that_repeats_lets_nothing_in_from_outside() {
 fn a_variable_that_sets_nothing_is_said() {
     let folder = tempfile::tempdir().unwrap();
     let values = ["run", "--data", "d", "--print-gcounter", "k"];
-    let variables = [("NX_PEERZ", "127.0.0.1:1"), ("NX_CLOUD_TOKEN", "x"), ("NX_LOG_FORMAT", "json")];
-    let ended = run_with(folder.path(), &values, &variables);
-    ended.expect(
-        0,
-        &[
-            "NX_PEERZ is not a numax setting",
-            "did you mean NX_PEERS?",
-            "NX_CLOUD_TOKEN is not a numax setting",
-        ],
-    );
+    run_with(folder.path(), &values, &[("NX_PEERZ", "127.0.0.1:1")])
+        .expect(2, &["NX_PEERZ", "did you mean NX_PEERS?"]);
+    assert!(!folder.path().join("d").exists());
+    let variables =
+        [("NX_HTTP_PORT", "tcp://10.0.0.1:80"), ("NX_CLOUD_TOKEN", "x"), ("NX_LOG_FORMAT", "json")];
+    run_with(folder.path(), &values, &variables).expect(0, &["NX_CLOUD_TOKEN is not a numax setting"]);
+    run(folder.path(), &["serve", "--listen", "127.0.0.1:0", "--discovery-file", "peers"])
+        .expect(2, &["discovery mode `file`"]);
     run(folder.path(), &["run", "--peer", "nowhere"]).expect(2, &["--peer", "nowhere"]);
     let help = run(folder.path(), &["run", "--help"]).expect(0, &[]);
     assert!(

@@ -96,8 +96,27 @@ fn an_older_signed_policy_cannot_be_put_back() {
     folder.verdict(3, &["higher serial"]);
     folder.numax("policy sign app.wasm").expect(0, &[]);
     folder.verdict(0, &[]);
-    fs::remove_file(folder.0.path().join(SIGNATURE)).unwrap();
-    folder.numax("run app.wasm").expect(0, &["the module was signed before"]);
+}
+
+#[test]
+fn a_module_that_was_signed_runs_unsigned_only_after_unsign() {
+    let folder = Folder::new();
+    let signature = folder.0.path().join(SIGNATURE);
+    folder.numax("policy sign app.wasm").expect(0, &[]);
+    folder.verdict(0, &[]);
+    fs::remove_file(&signature).unwrap();
+    folder.numax("run app.wasm").expect(3, &["has run app with a signature", "numax policy unsign app"]);
+    folder.numax("policy unsign ap").expect(1, &["no signature for ap"]);
+    folder.numax("policy unsign app").expect(0, &[]);
+    folder.numax("run app.wasm").expect(0, &[]);
+
+    folder.numax("policy sign app.wasm").expect(0, &[]);
+    folder.verdict(0, &[]);
+    run_with(folder.0.path(), &["policy", "unsign", "app.wasm"], &[("NX_REQUIRE_SIGNATURE", "true")])
+        .expect(1, &["NX_REQUIRE_SIGNATURE requires signatures"]);
+    folder.numax("policy unsign app.wasm").expect(0, &[]);
+    assert!(!signature.exists());
+    folder.numax("run app.wasm").expect(0, &[]);
 }
 
 #[test]
@@ -145,6 +164,7 @@ fn a_running_node_verifies_reloads_and_commands() {
         node.alive();
     }
     folder.numax("run app.wasm").expect(3, &["it does not exist"]);
+    folder.numax("run app.wasm --audit-log audit").expect(2, &["--audit-log cannot apply"]);
     folder.write("web.policy.toml", folder.read("web.policy.toml") + "time = true");
     folder.numax("reload web").expect(3, &["the policy has changed"]);
     let shows_refusal = |command| folder.numax(command).out.contains("the policy has changed");

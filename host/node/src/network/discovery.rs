@@ -30,7 +30,10 @@ pub(crate) fn sources(
             || wrong(config, "`file` needs a path: give --discovery-file, or `file` under [discovery]");
         sources.push(Box::new(FileWatchDiscovery(config.discovery_file.value.clone().ok_or_else(missing)?)));
     } else if config.discovery_file.value.is_some() {
-        tracing::warn!("{}: this setting needs the discovery mode `file`", config.discovery_file.source);
+        return Err(NodeError::Setting(format!(
+            "{}: this setting needs the discovery mode `file`; add --discovery file, or remove the setting",
+            config.discovery_file.source
+        )));
     }
     if asked(DiscoveryMode::DnsSrv) {
         let missing =

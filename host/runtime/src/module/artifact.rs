@@ -170,7 +170,7 @@ impl Artifact {
 
     /// A warning if the component was built by a version of numax with a known vulnerability that affects it.
     pub fn security_warning(&self) -> Option<&'static str> {
-        super::js_advisory::warning(&self.component)
+        super::js_advisory::security_warning(&self.component)
     }
 
     /// What the host can call of it.

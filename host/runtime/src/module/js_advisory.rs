@@ -17,7 +17,8 @@ const ENGINE_AND_SDK: [&str; 2] = ["SubtleCrypto.digest: data", "NumaxError"];
 const USES: [&str; 6] = [".digest(", ".importKey(", ".importKey.bind(", ";", ",", " }"];
 
 /// The warning for a component that numax built before the fix, if its code uses `crypto.subtle`.
-pub(super) fn warning(component: &[u8]) -> Option<&'static str> {
+#[must_use]
+pub fn security_warning(component: &[u8]) -> Option<&'static str> {
     let contains = |text: &str| memmem::find(component, text.as_bytes()).is_some();
     let is_affected =
         ENGINE_AND_SDK.into_iter().all(contains) && !contains(FIX_MARKER) && uses_subtle(component);

@@ -28,6 +28,7 @@ pub use documents::{DocumentAccess, Permission};
 pub use engine::Engine;
 pub use engine_config::EngineConfig;
 pub(crate) use exports::{Exports, Http};
+pub use js_advisory::security_warning;
 pub(crate) use quotas::MAX_WAITING_CHANGES;
 
 /// What a module is given beside its policy.

@@ -76,6 +76,7 @@ impl Change {
         if mode != UploadMode::DryRun {
             self.refuse_released()?;
         }
+        validate::not_vulnerable(&upload.component)?;
         let (version, uploaded) = self.add(upload, None, mode).await?;
         let installed = self.install(&version, mode).await;
         self.prune().await?;
@@ -417,6 +418,7 @@ pub async fn load_command(
     input: CommandInput,
 ) -> Result<Module, Problem> {
     validate::upload(&name, &upload)?;
+    validate::not_vulnerable(&upload.component)?;
     modules.wait_for_startup().await;
     let store = ModuleStore::for_command(modules.host().datastore(), &name);
     let (version, store) = blocking(move || store.add(&upload, None).map(|version| (version, store))).await?;

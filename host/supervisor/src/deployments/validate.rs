@@ -25,6 +25,11 @@ fn is_relative_path(path: &str) -> bool {
         && path.split('/').all(|part| !matches!(part, "" | "." | "..") && part.len() <= 255)
 }
 
+/// Refuses a new component with a known vulnerability. Stored versions and published releases still load, with a warning.
+pub(crate) fn not_vulnerable(component: &[u8]) -> Result<(), Problem> {
+    numax_runtime::security_warning(component).map_or(Ok(()), |reason| Err(Problem::invalid(reason)))
+}
+
 /// Returns the parsed policy.
 pub(super) fn upload(name: &str, upload: &Upload) -> Result<Policy, Problem> {
     check(name, upload).map_err(Problem::invalid)

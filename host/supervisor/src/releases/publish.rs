@@ -10,7 +10,7 @@ use numax_releases::{Catalog, Record, Refusal, Release};
 use super::Releases;
 use super::fetch::{Fetched, fetch};
 use super::known::{Known, reference};
-use crate::deployments::{Change, module_name};
+use crate::deployments::{Change, module_name, not_vulnerable};
 
 impl Releases {
     /// Verifies a record, starts its version, runs the checks, stores the record and switches. A removal is stored and then
@@ -25,6 +25,8 @@ impl Releases {
         module_name(name)?;
         let catalog = self.read_catalog(None).await?;
         let release = verify(&catalog, name, &record)?;
+        // A rollback sends no files, so it stays possible.
+        files.iter().try_for_each(|file| not_vulnerable(file))?;
         if !self.host().is_caught_up() {
             return Err(unavailable(
                 "the node is still fetching data from its peers; try again when it is ready",

@@ -40,6 +40,11 @@ impl SignatureError {
 enum Reason {
     #[error("it does not exist; create it with `numax policy sign`")]
     Absent,
+    #[error(
+        "it does not exist, but this node has run {0} with a signature; sign the module with `numax policy sign`, or \
+         run `numax policy unsign {0}` on this node"
+    )]
+    Removed(String),
     // Without the parser's excerpt: the file may be a link to a secret.
     #[error("{} is damaged; make it again with `numax policy sign`", .0.display())]
     Malformed(PathBuf),
@@ -54,7 +59,7 @@ enum Reason {
     #[error("it is for a module called {0:?}; run the module under that name, or sign it with --name")]
     OtherName(String),
     #[error(
-        "the {0} has changed since it was signed; if that is intended, run `numax policy sign` again, or delete the signature where none is required"
+        "the {0} has changed since it was signed; if that is intended, run `numax policy sign` again, or `numax policy unsign` where no signature is required"
     )]
     Changed(&'static str),
     #[error(
@@ -128,7 +133,8 @@ impl Verifier {
     /// Verifies a module's signature, and changes nothing. None: it has no signature and needs none.
     ///
     /// # Errors
-    /// A signature that is invalid, untrusted or superseded; an absent one if one is required.
+    /// A signature that is invalid, untrusted or superseded; an absent one if one is required, or if the node has accepted
+    /// one for this name.
     pub fn verify(&self, subject: Subject<'_>) -> Result<Option<Verified>, SignatureError> {
         let file = path_for(subject.policy_path);
         self.check(subject, &file).map_err(|reason| SignatureError { file, reason: Box::new(reason) })
@@ -152,15 +158,24 @@ impl Verifier {
         recorded.map_err(|reason| SignatureError { file: verified.file, reason: Box::new(reason) })
     }
 
+    /// Forgets that a module was signed, so that it may run unsigned. Returns false if the node has accepted no signature for it.
+    ///
+    /// # Errors
+    /// If the record cannot be deleted.
+    pub fn forget(&self, module: &str) -> io::Result<bool> {
+        self.serials.forget(module)
+    }
+
     fn check(&self, subject: Subject<'_>, file: &Path) -> Result<Option<Verified>, Reason> {
         let Some(signed) = read(file)? else {
-            if !self.required && self.serials.has(subject.name) {
-                tracing::warn!(
-                    module = subject.name,
-                    "the module was signed before, but is unsigned now; policy.require_signature would refuse it"
-                );
+            if self.required {
+                return Err(Reason::Absent);
             }
-            return if self.required { Err(Reason::Absent) } else { Ok(None) };
+            return if self.serials.has(subject.name) {
+                Err(Reason::Removed(subject.name.to_owned()))
+            } else {
+                Ok(None)
+            };
         };
         let stated = &signed.statement;
         let signer =

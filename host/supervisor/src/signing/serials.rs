@@ -26,6 +26,14 @@ impl Serials {
         self.file(module).exists()
     }
 
+    pub(super) fn forget(&self, module: &str) -> std::io::Result<bool> {
+        match std::fs::remove_file(self.file(module)) {
+            Ok(()) => sync_dir(&self.0).map(|()| true),
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
     /// True for a statement that supersedes the accepted one, false for that one itself; any other is an error.
     pub(super) fn is_new(&self, statement: &Statement) -> Result<bool, Reason> {
         match read(&self.file(&statement.module))?.map(|accepted| accepted.statement) {

@@ -1,7 +1,8 @@
 //! The variables that a module names and the node supplies.
 //!
 //! For the variable `KEY` of the module `shop`, the node looks for `shop.KEY` and then for `KEY`. It looks for each in
-//! `secrets.dir`, then in `secrets.env_file`, then in its own environment. No error or warning contains a value.
+//! `secrets.dir`, then in `secrets.env_file`, then in its own environment. It refuses an empty or ambiguous value,
+//! because a module cannot tell it from a real secret. No error contains a value.
 
 mod env_file;
 
@@ -52,6 +53,11 @@ pub enum VariableError {
         /// Where the node looked, and what to do.
         advice: String,
     },
+    /// The node's environment has the variable, but without a value.
+    #[error(
+        "the variable {0} is empty in the node's environment; set it, or write {0}='' in the env file if it is meant to be empty"
+    )]
+    Empty(String),
     /// A source cannot be used.
     #[error("cannot read variables from {}: {reason}", path.display())]
     File {
@@ -60,6 +66,10 @@ pub enum VariableError {
         /// What is wrong with it.
         reason: String,
     },
+}
+
+fn unusable(path: &Path, reason: impl ToString) -> VariableError {
+    VariableError::File { path: path.to_owned(), reason: reason.to_string() }
 }
 
 /// Some systems ignore the case of variable and file names.
@@ -80,25 +90,20 @@ pub(crate) fn check_grants(module: &ModuleConfig, policy: &Policy) -> Result<(),
     hidden.map_or(Ok(()), |name| Err(VariableError::NotGranted { module: module.name(), name: name.clone() }))
 }
 
-/// Reads the values of the variables that a module names, and logs a warning for each ambiguous one. Blocks.
+/// Reads the values of the variables that a module names. Blocks.
 ///
 /// It reads until two readings agree. Kubernetes replaces all files of a Secret at once, and a module must not get an
 /// old user name with a new password.
 ///
 /// # Errors
-/// If a variable is missing, or its file cannot be read.
+/// If a variable is missing, empty or ambiguous, or its file cannot be read.
 pub fn resolve(node: &NodeConfig, module: &ModuleConfig) -> Result<Values, VariableError> {
     let (sources, names, module) = (Sources::new(node), names(module), module.name());
     let mut values = sources.read(&module, &names);
-    let mut warnings = Vec::new();
     for _ in 0..MAX_REREADS {
-        warnings.clear();
-        if std::mem::replace(&mut values, sources.read_and_warn(&module, &names, &mut warnings)) == values {
+        if std::mem::replace(&mut values, sources.read(&module, &names)) == values {
             break;
         }
-    }
-    for warning in warnings {
-        tracing::warn!(module, "{warning}");
     }
     values
 }
@@ -135,23 +140,14 @@ impl Sources {
 
     /// Reads a module's variables once. Blocks.
     pub(crate) fn read(&self, module: &str, names: &[String]) -> Result<Values, VariableError> {
-        self.read_and_warn(module, names, &mut Vec::new())
-    }
-
-    fn read_and_warn(
-        &self,
-        module: &str,
-        names: &[String],
-        warnings: &mut Vec<String>,
-    ) -> Result<Values, VariableError> {
         if !names.iter().all(|name| is_variable_name(name)) {
             return Err(VariableError::Name);
         }
-        let in_file = if names.is_empty() { Entries::new() } else { self.read_env_file(warnings)? };
+        let in_file = if names.is_empty() { Entries::new() } else { self.read_env_file()? };
         let (mut values, mut missing) = (Values::new(), Vec::new());
         for name in names {
-            let value = match self.find(&format!("{module}.{name}"), &in_file, warnings)? {
-                None if !is_reserved(name) => self.find(name, &in_file, warnings)?,
+            let value = match self.find(&format!("{module}.{name}"), &in_file)? {
+                None if !is_reserved(name) => self.find(name, &in_file)?,
                 value => value,
             };
             match value {
@@ -162,27 +158,23 @@ impl Sources {
         if missing.is_empty() { Ok(values) } else { Err(self.missing(module, &missing)) }
     }
 
-    fn find(
-        &self,
-        entry: &str,
-        in_file: &Entries,
-        warnings: &mut Vec<String>,
-    ) -> Result<Option<String>, VariableError> {
-        if let Some(value) = self.read_from_dir(entry, warnings)? {
+    fn find(&self, entry: &str, in_file: &Entries) -> Result<Option<String>, VariableError> {
+        if let Some(value) = self.read_from_dir(entry)? {
             return Ok(Some(value));
         }
-        let Some((path, found)) = self.env_file.as_ref().zip(in_file.get(entry)) else {
-            return Ok(std::env::var(entry).ok());
-        };
-        warnings.extend(found.ambiguity.map(|why| format!("{}: the value of {entry} {why}", path.display())));
-        Ok(Some(found.value.clone()))
+        if let Some((path, found)) = self.env_file.as_ref().zip(in_file.get(entry)) {
+            return match found.ambiguity {
+                Some(why) => Err(unusable(path, format!("the value of {entry} {why}"))),
+                None => Ok(Some(found.value.clone())),
+            };
+        }
+        match std::env::var(entry) {
+            Ok(value) if value.trim().is_empty() => Err(VariableError::Empty(entry.to_owned())),
+            value => Ok(value.ok()),
+        }
     }
 
-    fn read_from_dir(
-        &self,
-        entry: &str,
-        warnings: &mut Vec<String>,
-    ) -> Result<Option<String>, VariableError> {
+    fn read_from_dir(&self, entry: &str) -> Result<Option<String>, VariableError> {
         // The name of a configured module can contain a path separator.
         let is_file_name = Path::new(entry).file_name().is_some_and(|name| name == entry);
         let Some(dir) = self.dir.as_ref().filter(|_| is_file_name) else { return Ok(None) };
@@ -190,26 +182,23 @@ impl Sources {
         let Some(text) = self.read_file(&path)? else { return Ok(None) };
         // Editors and `echo` add a line ending that is not part of the value.
         let value = text.strip_suffix("\r\n").or_else(|| text.strip_suffix('\n')).unwrap_or(&text);
-        let path = path.display();
-        if value.is_empty() {
-            warnings.push(format!("{path} is empty, so the module gets an empty value"));
-        } else if value.ends_with(char::is_whitespace) {
-            warnings.push(format!(
-                "{path} ends with spaces or a blank line, which the module gets as part of the value"
-            ));
+        if value.trim().is_empty() {
+            return Err(unusable(&path, "the file is empty; write the value into it"));
+        }
+        if value.trim() != value {
+            return Err(unusable(&path, "the value starts or ends with spaces or a blank line; remove them"));
         }
         Ok(Some(value.to_owned()))
     }
 
-    fn read_env_file(&self, warnings: &mut Vec<String>) -> Result<Entries, VariableError> {
+    fn read_env_file(&self) -> Result<Entries, VariableError> {
         let Some(path) = &self.env_file else { return Ok(Entries::new()) };
         let Some(text) = self.read_file(path)? else { return Ok(Entries::new()) };
         if text.trim().is_empty() {
-            warnings.push(format!("{} is empty, so the module gets no value from it", path.display()));
+            return Err(unusable(path, "the file is empty; write the variables into it, or delete it"));
         }
-        env_file::parse(&text).map_err(|line| VariableError::File {
-            path: path.clone(),
-            reason: format!("line {line} is not NAME=VALUE, or lacks a closing quote"),
+        env_file::parse(&text).map_err(|line| {
+            unusable(path, format!("line {line} is not NAME=VALUE, or lacks a closing quote"))
         })
     }
 
@@ -237,7 +226,7 @@ impl Sources {
         match read() {
             Ok(text) => Ok(Some(text)),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(VariableError::File { path: path.to_owned(), reason: error.to_string() }),
+            Err(error) => Err(unusable(path, error)),
         }
     }
 

@@ -71,6 +71,10 @@ enum PolicyCommand {
     /// Check whether a node would accept a module's signature
     #[command(after_help = "Example:\n  numax policy verify app.wasm")]
     Verify(signing::SubjectArgs),
+    /// Delete a module's signature, and let a node that has run it signed run it unsigned
+    #[command(after_help = "Examples:\n  numax policy unsign app.wasm\n  \
+        numax policy unsign shop --data ./data      a deployed module, by its name")]
+    Unsign(signing::SubjectArgs),
     /// Print the JSON Schema of policy files, for editors
     #[command(after_help = "Example:\n  numax policy schema > policy.schema.json")]
     Schema,
@@ -84,6 +88,7 @@ pub(crate) fn run(args: &PolicyArgs) -> Result<(), Failure> {
         PolicyCommand::Keygen(args) => keygen::run(args),
         PolicyCommand::Sign(args) => signing::sign(args),
         PolicyCommand::Verify(args) => signing::verify(args),
+        PolicyCommand::Unsign(args) => signing::unsign(args),
         PolicyCommand::Schema => {
             print_json(&numax_policy::schema());
             Ok(())

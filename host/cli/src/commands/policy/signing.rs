@@ -1,6 +1,5 @@
-//! `numax policy sign` and `verify`.
+//! `numax policy sign`, `verify` and `unsign`.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
 use std::time::SystemTime;
@@ -51,6 +50,11 @@ pub(crate) struct SignArgs {
 }
 
 impl SubjectArgs {
+    fn node(&self) -> Result<NodeConfig, Failure> {
+        let flags = self.datastore_path.iter().map(|dir| ("--datastore-path", vec![dir.clone()])).collect();
+        load(&settings::inputs(self.config.clone(), flags)).map_err(settings::failure)
+    }
+
     /// The module as that node runs it, unless the flags say otherwise.
     fn config_on(&self, node: &NodeConfig) -> Result<ModuleConfig, Failure> {
         // A link in the module's place must not choose the name that is signed.
@@ -82,9 +86,7 @@ impl SubjectArgs {
         &self,
         then: impl FnOnce(&NodeConfig, Subject<'_>) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
-        let flags =
-            BTreeMap::from_iter(self.datastore_path.clone().map(|dir| ("--datastore-path", vec![dir])));
-        let node = load(&settings::inputs(self.config.clone(), flags)).map_err(settings::failure)?;
+        let node = self.node()?;
         let config = self.config_on(&node)?;
         let module = fs::read(&self.module)
             .map_err(|error| Failure::failed(format!("cannot read {}: {error}", self.module.display())))?;
@@ -152,4 +154,40 @@ pub(super) fn verify(args: &SubjectArgs) -> Result<(), Failure> {
         }
         Ok(())
     })
+}
+
+/// Deletes a module's signature, and the node's record of it. A deployed module has no files here, so its name is enough.
+pub(super) fn unsign(args: &SubjectArgs) -> Result<(), Failure> {
+    let node = args.node()?;
+    let datastore = node.datastore.value.display();
+    if node.require_signature.value {
+        let source = &node.require_signature.source;
+        return Err(Failure::failed(format!("{source} requires signatures; turn that setting off first")));
+    }
+    let mut name = args.name.clone().unwrap_or_else(|| args.module.display().to_string());
+    let mut module = node.modules.iter().find(|module| module.name() == name).cloned();
+    if args.module.is_file() {
+        module = Some(args.config_on(&node)?);
+    }
+    let mut signature = None;
+    if let Some(module) = module {
+        name = module.name();
+        signature = Some(path_for(&module.policy_path())).filter(|file| file.exists());
+    }
+    let was_recorded = Verifier::new(&node)
+        .forget(&name)
+        .map_err(|error| Failure::failed(format!("cannot change the datastore {datastore}: {error}")))?;
+    if let Some(file) = &signature {
+        fs::remove_file(file)
+            .map_err(|error| Failure::failed(format!("cannot delete {}: {error}", file.display())))?;
+        print(&format!("deleted {}", file.display()));
+    }
+    if was_recorded {
+        print(&format!("the node of {datastore} now runs {name} without a signature"));
+    } else if signature.is_none() {
+        return Err(Failure::failed(format!(
+            "the node of {datastore} has accepted no signature for {name}; check the name and --data"
+        )));
+    }
+    Ok(())
 }

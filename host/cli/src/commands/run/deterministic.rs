@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use numax_node::config::{ModuleConfig, NodeConfig};
+use numax_node::config::{ModuleConfig, NodeConfig, Source};
 use numax_node::{ModuleError, Node, audit_log, load};
 use numax_runtime::{
     AuditLog, Deterministic, Engine, EngineConfig, EventScript, HttpScript, Module, Runtime, ScriptError,
@@ -62,7 +62,7 @@ fn refuse_listeners(config: &NodeConfig) -> Result<(), Failure> {
     if config.seeks_peers() {
         return refuse(&config.discovery.source);
     }
-    if config.http.explicit() {
+    if !matches!(config.http.source, Source::Default | Source::DefaultVariable(_)) {
         return refuse(&config.http.source);
     }
     Ok(())

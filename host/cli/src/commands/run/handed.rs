@@ -23,6 +23,10 @@ use crate::target::{Running, as_url, guest_exit_code, reason};
 /// The settings that apply to this process when the commands run elsewhere.
 const OWN_FLAGS: [&str; 4] = ["--datastore-path", "--settle-for", "--log-level", "--log-format"];
 
+/// Settings that protect something. Ignoring one would leave the user with less protection than they asked for.
+const SAFETY_FLAGS: [&str; 6] =
+    ["--require-signature", "--trusted-keys", "--audit-log", "--durability", "--copies", "--copies-short"];
+
 /// Returns false if the modules have to run in this process.
 pub(super) fn over(
     args: &RunArgs,
@@ -36,6 +40,11 @@ pub(super) fn over(
             .filter(|_| !modules.is_empty() && modules.iter().all(|module| is_command(&module.path))),
     };
     let Some(node) = node else { return Ok(false) };
+    if let Some(flag) = SAFETY_FLAGS.iter().find(|flag| inputs.flags.contains_key(*flag)) {
+        return Err(Failure::usage(format!(
+            "{flag} cannot apply, because the command runs on a running node; set it on that node, and leave it out here"
+        )));
+    }
     for key in KEYS.iter().filter(|key| inputs.flags.contains_key(key.flag) && !OWN_FLAGS.contains(&key.flag))
     {
         tracing::warn!(

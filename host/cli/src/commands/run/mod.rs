@@ -1,5 +1,6 @@
 //! `numax run` and `serve`: a node with its modules, from the first listener to the last flush.
 
+mod address_space;
 pub(crate) mod api;
 mod args;
 mod command_input;
@@ -57,6 +58,9 @@ pub(crate) fn run(mut args: RunArgs) -> Result<(), Failure> {
     }
     config.one_command =
         matches!(&modules[..], [module] if !config.clustered() && modules::is_small_command(&module.path));
+    if !modules.is_empty() || args.print.is_empty() {
+        address_space::fit(&mut config)?;
+    }
     if args.deterministic {
         command_input::read_ahead(&mut modules)?;
         let seed = args.seed.unwrap_or(deterministic::DEFAULT_SEED);
@@ -75,7 +79,8 @@ pub(crate) fn run(mut args: RunArgs) -> Result<(), Failure> {
 
 pub(crate) fn serve(mut args: ServeArgs) -> Result<(), Failure> {
     args.claim_modules();
-    let (_, config, mut modules) = prepare(&args, true)?;
+    let (_, mut config, mut modules) = prepare(&args, true)?;
+    address_space::fit(&mut config)?;
     add_yjs(&config, &mut modules)?;
     let plan = Plan { modules, watch: args.watch, lifetime: Lifetime::UntilSignal };
     block_on(session::run(&config, plan, print::PrintArgs::default()))
@@ -85,6 +90,7 @@ pub(crate) fn serve(mut args: ServeArgs) -> Result<(), Failure> {
 pub(crate) fn serve_one(mut config: NodeConfig, module: ModuleConfig) -> Result<(), Failure> {
     logging::start(config.log_level.value, config.log_format.value);
     config.compiler = numax_os::process::own_program();
+    address_space::fit(&mut config)?;
     let plan = Plan { modules: vec![module], watch: false, lifetime: Lifetime::Managed };
     block_on(session::run(&config, plan, print::PrintArgs::default()))
 }
@@ -125,17 +131,11 @@ fn block_on(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failu
     result
 }
 
-/// Other programs have such variables, too, so one that numax does not know is no error.
+/// Other programs set `NX_` variables too. Loading the configuration has refused those that resemble a setting.
 pub(crate) fn warn_of_unknown(inputs: &Inputs, modules: &[ModuleConfig]) {
     let for_guests =
         |name: &str| modules.iter().flat_map(|module| &module.env).any(|(given, _)| given == name);
-    for (name, meant) in unknown_variables(inputs) {
-        match meant {
-            Some(meant) => {
-                tracing::warn!("{name} is not a numax setting and is ignored; did you mean {meant}?")
-            }
-            None if for_guests(&name) => {}
-            None => tracing::warn!("{name} is not a numax setting and is ignored"),
-        }
+    for name in unknown_variables(&inputs.variables).filter(|name| !for_guests(name)) {
+        tracing::warn!("{name} is not a numax setting and is ignored");
     }
 }

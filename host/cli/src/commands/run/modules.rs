@@ -156,11 +156,15 @@ fn project_of(wasm: &Path) -> Option<PathBuf> {
 pub(crate) fn variables(list: &[String]) -> Result<Vec<(String, String)>, Failure> {
     let one = |text: &String| match text.split_once('=') {
         Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
-        None if !text.is_empty() => std::env::var(text).map(|value| (text.clone(), value)).map_err(|_| {
-            Failure::usage(format!(
+        None if !text.is_empty() => match std::env::var(text) {
+            Ok(value) if value.is_empty() => Err(Failure::usage(format!(
+                "--env {text}: the variable is empty in your environment; set it, or write {text}= for an empty value"
+            ))),
+            Ok(value) => Ok((text.clone(), value)),
+            Err(_) => Err(Failure::usage(format!(
                 "--env {text}: your environment has no such variable; export it, or write NAME=VALUE"
-            ))
-        }),
+            ))),
+        },
         _ => Err(Failure::usage("--env needs a name; write NAME=VALUE or NAME")),
     };
     list.iter().map(one).collect()

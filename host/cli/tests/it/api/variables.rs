@@ -4,7 +4,7 @@ use std::fs;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::support::{GRANTS, Node, Site, TOKEN, guest, send, until};
-use crate::program::Running;
+use crate::program::{Running, run_with};
 
 /// Adds a module that serves `/NAME` and returns its environment. The result is its entry for `numax.toml`.
 fn module(site: &Site, name: &str, variables: &[&str]) -> String {
@@ -65,18 +65,46 @@ fn the_most_specific_source_wins() {
 #[test]
 fn files_are_read_as_people_save_them() {
     let site = Site::new();
-    site.write("numax.toml", module(&site, "shop", &["A", "B", "C", "D", "E"]));
-    for (file, value) in [("A", "\u{feff}marked\r\n"), ("B", "hunter2 \r\n"), ("C", "")] {
-        site.write(&format!("s/{file}"), value);
-    }
-    let text = "\u{feff}D=\"two\" # note\r\nE=hunter2 # note\r\n";
+    site.write("numax.toml", module(&site, "shop", &["A", "B", "C", "D"]));
+    site.write("s/A", "\u{feff}marked\r\n");
+    let text = "\u{feff}B=\"two\" # note\r\nC=''\r\nD='$a # b'\r\nUNUSED= # note\r\n";
     site.write("vars", Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes)));
-    let mut node = serve(&site, "--secrets-dir s --env-file vars", &[("NX_API_TOKEN", TOKEN)]);
+    let node = serve(&site, "--secrets-dir s --env-file vars", &[("NX_API_TOKEN", TOKEN)]);
     report(&node, "shop", "running");
-    assert_eq!(environment(&node.listener("http"), "shop"), "A=marked B=hunter2  C= D=two E=hunter2 # note");
-    for warning in ["s/B ends with spaces", "s/C is empty", "vars: the value of E contains ` #`"] {
-        assert!(!node.process.line(warning).contains("hunter2"));
+    assert_eq!(environment(&node.listener("http"), "shop"), "A=marked B=two C= D=$a # b");
+
+    replace(&site, "s/A", "");
+    report(&node, "shop", "the file is empty");
+    assert!(environment(&node.listener("http"), "shop").starts_with("A=marked "));
+}
+
+#[test]
+fn a_module_does_not_start_with_an_empty_or_ambiguous_value() {
+    for (file, content, words) in [
+        ("s/KEY", "", "s/KEY: the file is empty"),
+        ("s/KEY", "\n", "s/KEY: the file is empty"),
+        ("s/KEY", "hunter2\n\n", "ends with spaces or a blank line"),
+        ("vars", "", "vars: the file is empty"),
+        ("vars", "KEY=", "the value of KEY is empty"),
+        ("vars", "KEY= # hunter2", "may start a comment"),
+        ("vars", r#"KEY="hunter2\nsecond""#, "has a backslash"),
+        ("vars", "OTHER=1", "KEY is empty in the node's environment"),
+    ] {
+        let site = Site::new();
+        site.write(
+            "app.wasm",
+            wat::parse_str(r#"(module (memory (export "memory") 1) (func (export "run")))"#).unwrap(),
+        );
+        site.write("app.policy.toml", "capabilities.env = ['*']");
+        site.write("numax.toml", "[[module]]\npath = 'app.wasm'\nvariables = ['KEY']");
+        site.write(file, content);
+        let args = ["run", "--secrets-dir", "s", "--env-file", "vars"];
+        let ended =
+            run_with(site.path(), &args, &[("KEY", ""), ("NX_LOG_LEVEL", "error")]).expect(1, &[words]);
+        assert!(!ended.err.contains("hunter2"), "{}", ended.err);
     }
+    let site = Site::new();
+    run_with(site.path(), &["run", "app.wasm", "--env", "KEY"], &[("KEY", "")]).expect(2, &["is empty"]);
 }
 
 #[test]
