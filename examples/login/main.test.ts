@@ -27,3 +27,15 @@ test('an address has one account, and gets one e-mail', async () => {
   assert.equal((await post(server, '/sign-up/email', ada)).status, 422);
   assert.equal(server.jobs('mail').length, 1);
 });
+
+test('the job for a reset link does not reveal the link', async (t) => {
+  const log = t.mock.method(console, 'log', () => {});
+  const server = node(app, { env });
+  await post(server, '/sign-up/email', ada);
+  await post(server, '/request-password-reset', { email: ada.email });
+  const stored = JSON.stringify(server.jobs('mail'));
+  await server.runJobs();
+  const [, token] = /reset-password\/(\w+)/.exec(log.mock.calls.map((call) => call.arguments).join()) ?? [];
+  assert.ok(!stored.includes(token));
+  assert.equal((await post(server, '/reset-password', { token, newPassword: 'another horse' })).status, 200);
+});

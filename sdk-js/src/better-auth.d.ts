@@ -6,7 +6,7 @@
  * ```toml
  * maps     = ["auth:*"]
  * expiring = ["auth:*"]
- * env      = ["BETTER_AUTH_SECRET", "BETTER_AUTH_URL"]
+ * env      = ["BETTER_AUTH_SECRET", "BETTER_AUTH_SECRETS", "BETTER_AUTH_URL", "BETTER_AUTH_TRUSTED_ORIGINS"]
  * locks    = true
  * random   = true
  * time     = true
@@ -34,14 +34,23 @@ export type NumaxAuth<Options extends BetterAuthOptions = BetterAuthOptions> = A
  * Better Auth's `betterAuth`, with these defaults. Call it in a handler, because the top level cannot read variables.
  *
  * - `database` is {@link numaxAdapter}. If it fails, the response has the status of that error: 503 without a majority of the voters.
- * - `secret` is the variable `BETTER_AUTH_SECRET`, without which it throws. `baseURL` is the variable `BETTER_AUTH_URL`.
+ * - The variables `BETTER_AUTH_SECRET`, `BETTER_AUTH_SECRETS`, `BETTER_AUTH_URL` and `BETTER_AUTH_TRUSTED_ORIGINS` apply. Without a secret
+ *   of 32 or more characters, it throws.
+ * - Cookies are `Secure`, unless the address is plain HTTP.
+ * - The tokens of links are stored hashed, and one-time codes encrypted.
  * - The host hashes passwords, with Argon2id.
- * - Rate limits are on. They use expiring counters and `info.clientAddress()`.
+ * - Rate limits are on. They use expiring counters and `info.clientAddress()`. Reading a session does not count.
  * - An endpoint waits for its background work.
  * - A request that loses a race for a unique value gets 409 where Better Auth would respond with 500.
  * - The endpoint `/ok` responds with 500 if the policy lacks a table or a column of {@link policyTables}.
  */
 export function betterAuth<Options extends BetterAuthOptions>(options: Options, settings?: Settings): NumaxAuth<Options>;
+
+/** Encrypts a text with Better Auth's secret, such as a link for the payload of a job. Pass the options if they have the secret. */
+export function encrypt(text: string, options?: Pick<BetterAuthOptions, 'secret' | 'secrets'>): Promise<string>;
+
+/** Reverses {@link encrypt}. It also works after a rotation, while the older secret is listed. */
+export function decrypt(encrypted: string, options?: Pick<BetterAuthOptions, 'secret' | 'secrets'>): Promise<string>;
 
 /**
  * The `[tables]` for policy.toml, as TOML. Only the options that shape the schema matter, such as `plugins` and `additionalFields`.
@@ -54,6 +63,7 @@ export function policyTables(options?: BetterAuthOptions, settings?: Settings): 
  * other settings that a module needs.
  *
  * A transaction is one batch. A new unique value, a chosen or serial id, `consumeOne` and `incrementOne` take cluster locks. All
- * other operations work without a majority, and their concurrent writes merge field by field.
+ * other operations work without a majority, and their concurrent writes merge field by field. So does the check of an API key
+ * that has no quota. A new password removes its user's rows of `verification`, such as reset links.
  */
 export function numaxAdapter(settings?: Settings): (options: BetterAuthOptions) => DBAdapter;

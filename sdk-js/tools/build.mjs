@@ -15,6 +15,7 @@ import { basename, dirname, join, parse, resolve } from 'node:path';
 import { stdin, stdout } from 'node:process';
 import { createInterface } from 'node:readline';
 import { pathToFileURL } from 'node:url';
+import { parse as parseScript } from 'acorn';
 import { build, formatMessages } from 'esbuild';
 import { engine, run } from './engine.mjs';
 import { unicodePolyfills } from './unicode/polyfills.mjs';
@@ -141,8 +142,11 @@ async function bundle({ entry, sdk }, exports) {
   // The engine binds all handlers, so those that the module lacks are there, too, and stay out of the component.
   const absent = Object.entries(exports).filter(([name]) => !(name in handlers));
   const hono = has('default') && Object.keys(first.inputs).find((path) => path.endsWith('node_modules/hono/dist/hono.js'));
+  // Better Auth needs AsyncLocalStorage. Other modules do not pay for it.
+  const hasAsyncContext = used('better-auth/adapter.js');
   const whole = [
     ...['web/install', ...features.flatMap((feature) => INSTALLERS[feature] ?? [])].map((file) => `import '@numax/sdk/${file}';`),
+    ...(hasAsyncContext ? [`import '@numax/sdk/async-context/install';`] : []),
     `import { built } from '@numax/sdk/building';`,
     ...(has('default') ? [`import { warmUp } from '${hono ? '@numax/sdk/warm-up-hono' : '@numax/sdk/warm-up'}';`, 'await warmUp();'] : []),
     ...(features.includes('wasi:random/random') && /\bsubtle\b/.test(code) ? [`import '@numax/sdk/crypto/install';`] : []),
@@ -151,14 +155,17 @@ async function bundle({ entry, sdk }, exports) {
     `built(${LINES});`,
   ].join('\n');
   const alias = hono ? { 'numax-hono': resolve(dirname(entry), hono) } : {};
-  const result = await build({ ...common, ...unicodeOptions(code), alias, stdin: input(whole), plugins: [ours], minifySyntax: true, sourcemap: 'external' });
+  const { banner, supported } = unicodeOptions(code);
+  if (hasAsyncContext) supported['for-await'] = false;
+  const result = await build({ ...common, banner, supported, alias, stdin: input(whole), plugins: [ours], minifySyntax: true, sourcemap: 'external' });
   const text = (end) => result.outputFiles.find(({ path }) => path.endsWith(end)).text;
   const output = Object.entries(result.metafile.outputs).find(([path]) => path.endsWith('.js'))[1];
   const sources = Object.keys(result.metafile.inputs).map((path) => resolve(dirname(entry), path));
   const imports = [...features, ...output.imports.map(({ path }) => path).filter((path) => hasQueues || !path.startsWith('numax:runtime/jobs@'))];
-  const map = new SourceMap(JSON.parse(text('.map')));
+  const bundled = { code: text('.js'), map: new SourceMap(JSON.parse(text('.map'))) };
+  const { code: script, map } = hasAsyncContext ? await trackAwaits(bundled) : bundled;
   return {
-    code: text('.js').replace(LINES, () => JSON.stringify(lineTable(text('.js'), map))).replace(UNICODE, () => unicode),
+    code: script.replace(LINES, () => JSON.stringify(lineTable(script, map))).replace(UNICODE, () => unicode),
     map,
     warnings: result.warnings,
     report: {
@@ -168,6 +175,12 @@ async function bundle({ entry, sdk }, exports) {
       sources: sources.filter((path) => existsSync(path)),
     },
   };
+}
+
+/** The bundle in which each `await` keeps the context of AsyncLocalStorage. */
+async function trackAwaits({ code, map }) {
+  const { withTrackedAwaits } = await import(pathToFileURL(join(config.sdk, 'async-context/awaits.js')));
+  return withTrackedAwaits(code, parseScript(code, { ecmaVersion: 'latest', sourceType: 'module' }), map);
 }
 
 /**

@@ -4,7 +4,7 @@ import { HttpError, env, map } from '@numax/sdk';
 import { betterAuth } from '@numax/sdk/better-auth';
 import type { BetterAuthOptions } from 'better-auth';
 import { genericOAuth } from 'better-auth/plugins/generic-oauth';
-import { mail } from './mail.ts';
+import { sendMail } from './mail.ts';
 
 /** After you add a plugin or a field here, run `npm run tables`. */
 export const options = {
@@ -12,13 +12,13 @@ export const options = {
     enabled: true,
     revokeSessionsOnPasswordReset: true,
     async sendResetPassword({ user, url }) {
-      mail.enqueue({ to: user.email, subject: 'Reset your password', text: `Choose a new password: ${url}` });
+      await sendMail(user.email, 'Reset your password', `Choose a new password: ${url}`);
     },
   },
   emailVerification: {
     sendOnSignUp: true,
     async sendVerificationEmail({ user, url }) {
-      mail.enqueue({ to: user.email, subject: 'Confirm your address', text: `Confirm your address: ${url}` });
+      await sendMail(user.email, 'Confirm your address', `Confirm your address: ${url}`);
     },
   },
   databaseHooks: {
@@ -56,8 +56,8 @@ export function authFor(request: Request) {
 }
 
 /**
- * The same with the OpenID provider. Its plugin fetches the provider's settings when it starts, and does not try again after a
- * failure. So only the requests that need the provider create it, and all others work while the provider is down.
+ * The same with the OpenID provider. Its plugin fetches the provider's settings when it starts. Only the requests that need
+ * the provider create it, so the others never wait for the provider.
  */
 export function authWithProviderFor(request: Request) {
   if (!env.OIDC_ISSUER) return authFor(request);

@@ -1,13 +1,16 @@
 // Better Auth under /api/auth, and a list of notes that only its owner can see.
 
 import { HttpError, env, follow, map } from '@numax/sdk';
-import { Hono } from 'hono';
+import { type Context, Hono } from 'hono';
 import { authFor, authWithProviderFor } from './auth.ts';
 
 const MAX_NOTE_LENGTH = 500;
 
-function notesOf(session: { user: { id: string } } | null) {
+/** All tabs share one cookie. So the page names the user whom it shows, in case another tab has signed in as somebody else. */
+function notesOf(c: Context, session: { user: { id: string } } | null) {
   if (!session) throw new HttpError(401, 'sign in first');
+  const shownUser = c.req.query('user');
+  if (shownUser && shownUser !== session.user.id) throw new HttpError(409, 'another account is signed in');
   return map(`notes:${session.user.id}`);
 }
 
@@ -23,13 +26,13 @@ app.get('/api/settings', (c) => c.json({ hasProvider: Boolean(env.OIDC_ISSUER) }
 
 // An event stream. When the session is removed on any node, the node repeats this request, and the 401 closes the stream.
 app.get('/api/notes', async (c) => {
-  follow(notesOf(await authFor(c.req.raw).liveSession(c.req.raw)));
+  follow(notesOf(c, await authFor(c.req.raw).liveSession(c.req.raw)));
   return c.body(null);
 });
 
 // The page chooses the id, so a retry adds no second note.
 app.put('/api/notes/:id{[\\w-]{1,64}}', async (c) => {
-  const notes = notesOf(await sessionOf(c.req.raw));
+  const notes = notesOf(c, await sessionOf(c.req.raw));
   const text = (await c.req.text()).trim();
   if (!text || text.length > MAX_NOTE_LENGTH) throw new HttpError(400, `a note has 1 to ${MAX_NOTE_LENGTH} characters`);
   notes.set(c.req.param('id'), text);
@@ -37,7 +40,7 @@ app.put('/api/notes/:id{[\\w-]{1,64}}', async (c) => {
 });
 
 app.delete('/api/notes/:id', async (c) => {
-  notesOf(await sessionOf(c.req.raw)).remove(c.req.param('id'));
+  notesOf(c, await sessionOf(c.req.raw)).remove(c.req.param('id'));
   return c.body(null, 204);
 });
 

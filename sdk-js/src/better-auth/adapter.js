@@ -4,7 +4,8 @@ import { createAdapterFactory } from 'better-auth/adapters';
 import { APIError } from 'better-auth/api';
 import { getAuthTables } from 'better-auth/db';
 import { NumaxError, report } from '../errors.js';
-import { conditionOf, sortable } from './query.js';
+import { API_KEY, updateApiKey } from './api-keys.js';
+import { conditionOf, equalTo, sortable } from './query.js';
 import { INSERTED, columnFor, fromCell, tablesOf, toCell } from './tables.js';
 import { waitIfNew } from './tokens.js';
 import { UniqueViolation, atomically, nextSerialId, optimistically } from './transaction.js';
@@ -31,7 +32,7 @@ function toApiError(error) {
   const status = /** @type {400 | 403 | 429 | 500 | 503} */ (error.status);
   const [body, headers] = [{ message: error.publicMessage, code: error.code.toUpperCase() }, status === 503 ? { 'retry-after': '1' } : undefined];
   // Hono asks an error for its response.
-  return Object.assign(new APIError(status, body, headers), { getResponse: () => Response.json(body, { status, headers }) });
+  return Object.assign(new APIError(status, body, headers), { cause: error, getResponse: () => Response.json(body, { status, headers }) });
 }
 
 /** @type {(table: Table, data: object) => Row} */
@@ -66,13 +67,42 @@ function operations(tables, run, chosenIds, { getDefaultModelName, getFieldName 
     return { table, condition, first, fieldName, modelKey };
   }
 
+  /** @type {(modelKey: string, field: string) => string} */
+  const columnName = (modelKey, field) => columnFor(/** @type {Table} */ (tables.get(modelKey)), getFieldName({ model: modelKey, field })).name;
+
+  /** @type {(table: Table, cells: Row) => boolean} */
+  const setsPassword = (table, cells) => table === tables.get('account') && Boolean(cells[columnName('account', 'password')]);
+
+  /**
+   * Removes the reset links of an account's user. Identifiers are hashed, so this also removes the user's other tokens, such as a
+   * sign-in that waits for its second factor.
+   * @type {(transaction: Transaction, account: Row) => void}
+   */
+  function endTokens(transaction, account) {
+    const table = tables.get('verification');
+    if (!table) return;
+    const ofUser = equalTo([[columnName('verification', 'value'), account[columnName('account', 'userId')]]]);
+    transaction.remove(table, transaction.select(table, ofUser));
+  }
+
+  /** @type {(transaction: Transaction, table: Table, row: Row, cells: Row) => Row} */
+  function updateRow(transaction, table, row, cells) {
+    if (!setsPassword(table, cells)) return transaction.update(table, row, cells);
+    endTokens(transaction, row);
+    // With the account's lock, a reset sees every earlier one, which may have ended its link.
+    return transaction.update(table, row, cells, transaction.usesToken ? 'cluster' : undefined);
+  }
+
   return {
     async create({ data, ...target }) {
       const { table } = await open(target);
       const cells = toRow(table, data);
       const isChosenId = typeof cells.id === 'string' && chosenIds.includes(cells.id);
       cells.id ??= table.hasSerialIds ? nextSerialId(table) : crypto.randomUUID();
-      return fromRow(table, run((transaction) => transaction.insert(table, cells, isChosenId)));
+      return fromRow(table, run((transaction) => {
+        if (setsPassword(table, cells)) endTokens(transaction, cells);
+        return transaction.insert(table, cells, isChosenId);
+      }));
     },
     async findOne({ select, ...target }) {
       const { table, first, fieldName } = await open(target);
@@ -92,24 +122,29 @@ function operations(tables, run, chosenIds, { getDefaultModelName, getFieldName 
       return run((transaction) => transaction.count(table, condition));
     },
     async update({ update, ...target }) {
-      const { table, first } = await open(target);
+      const { table, first, fieldName, modelKey } = await open(target);
       return fromRow(table, run((transaction) => {
         const row = first(transaction);
-        return row && transaction.update(table, row, toRow(table, Object(update)));
+        if (!row) return undefined;
+        const cells = toRow(table, Object(update));
+        if (modelKey === API_KEY) return updateApiKey(transaction, { table, fieldName }, row, cells, false);
+        return updateRow(transaction, table, row, cells);
       }));
     },
     async updateMany({ update, ...target }) {
       const { table, condition } = await open(target);
       const cells = toRow(table, update);
-      return run((transaction) => transaction.select(table, condition).map((row) => transaction.update(table, row, cells)).length);
+      return run((transaction) => transaction.select(table, condition).map((row) => updateRow(transaction, table, row, cells)).length);
     },
     async incrementOne({ increment, set = {}, ...target }) {
-      const { table, first } = await open(target);
+      const { table, first, fieldName, modelKey } = await open(target);
       return fromRow(table, run((transaction) => {
         const row = first(transaction);
         if (!row) return undefined;
         const sums = Object.entries(increment).map(([field, by]) => [field, Number(row[columnFor(table, field).name]) + by]);
-        return transaction.update(table, row, toRow(table, { ...set, ...Object.fromEntries(sums) }), true);
+        const cells = toRow(table, { ...set, ...Object.fromEntries(sums) });
+        if (modelKey === API_KEY) return updateApiKey(transaction, { table, fieldName }, row, cells, true);
+        return transaction.update(table, row, cells, 'cluster');
       }));
     },
     async consumeOne(target) {

@@ -15,8 +15,9 @@ import { INSERTED } from './tables.js';
  * @property {Row | null} base the stored row as the transaction first read it; null for an insert
  * @property {Row | null} row the row now; null after a removal
  * @property {Set<string>} written the columns to store
- * @property {boolean} isExclusive whether the commit locks the row, and needs it to be as `base`
+ * @property {Lock} [lock] where the commit locks the row. It then needs the row to be as `base`.
  */
+/** @typedef {'cluster' | 'node'} Lock */
 
 /** How often work runs before it gives up. Each repeat means that another transaction has committed in between. */
 const MAX_ATTEMPTS = 10;
@@ -59,6 +60,9 @@ const sameAs = (columns, row) => equalTo(columns.map((column) => [column, row[co
 const takenBy = (table, { row, written }) =>
   table.unique.filter((columns) => row && columns.some((name) => written.has(name)) && columns.every((name) => row[name] !== null));
 
+/** @type {(...locks: (Lock | undefined)[]) => Lock | undefined} */
+const widest = (...locks) => (locks.includes('cluster') ? 'cluster' : locks.find(Boolean));
+
 export class Transaction {
   /** @type {Map<Table, Map<string, Change>>} */
   #changes = new Map();
@@ -88,8 +92,8 @@ export class Transaction {
     const row = { ...blank, ...cells, [INSERTED]: sortableId() };
     if (this.count(table, sameAs(['id'], row)) > 0) throw new UniqueViolation(table, ['id']);
     const earlier = this.#changes.get(table)?.get(String(row.id));
-    const isExclusive = isChosenId || Boolean(earlier?.isExclusive);
-    this.#record(table, row, { base: earlier?.base ?? null, row, written: new Set(Object.keys(row)), isExclusive });
+    const lock = isChosenId ? 'cluster' : earlier?.lock;
+    this.#record(table, row, { base: earlier?.base ?? null, row, written: new Set(Object.keys(row)), lock });
     return row;
   }
 
@@ -97,9 +101,9 @@ export class Transaction {
    * @param {Table} table
    * @param {Row} old the row as `select` has returned it
    * @param {Row} cells
-   * @param {boolean} [isExclusive] whether the new cells depend on the old ones
+   * @param {Lock} [lock] needed if the new cells depend on the old ones
    */
-  update(table, old, cells, isExclusive = false) {
+  update(table, old, cells, lock) {
     if ('id' in cells && cells.id !== old.id) throw new NumaxError('invalid', `the id of a row of ${table.model} cannot change`);
     const change = this.#changeOf(table, old);
     const unique = new Set(table.unique.flat());
@@ -107,8 +111,8 @@ export class Transaction {
     const names = Object.keys(cells).filter((name) => name !== 'id' && !(unique.has(name) && cells[name] === old[name]));
     const row = { ...old, ...cells };
     // Without the row's lock, two nodes could each change one column of a unique set, to a combination that neither has checked.
-    isExclusive ||= change.isExclusive || (change.base !== null && names.some((name) => unique.has(name)));
-    this.#record(table, row, { base: change.base, row, written: new Set([...change.written, ...names]), isExclusive }, names);
+    if (change.base !== null && names.some((name) => unique.has(name))) lock = 'cluster';
+    this.#record(table, row, { base: change.base, row, written: new Set([...change.written, ...names]), lock: widest(lock, change.lock) }, names);
     return row;
   }
 
@@ -128,7 +132,7 @@ export class Transaction {
     }
     for (const old of rows) {
       const change = this.#changeOf(table, old);
-      this.#record(table, old, { ...change, row: null, isExclusive: isExclusive || change.isExclusive });
+      this.#record(table, old, { ...change, row: null, lock: isExclusive ? 'cluster' : change.lock });
     }
     for (const { table: child, column, onDelete, condition } of referring()) {
       const found = this.select(child, condition);
@@ -148,6 +152,11 @@ export class Transaction {
     this.#usedTokens.push({ key: table.keyPrefix + row.id, inserted: String(row[INSERTED]), expiresAt });
   }
 
+  /** Whether this transaction has used a single-use token, and so needs a majority. */
+  get usesToken() {
+    return this.#usedTokens.length > 0;
+  }
+
   /** Writes the receipts. If a token already has one, it only removes that token's row, commits the turn, and returns false. */
   #writeReceipts() {
     for (const { key, inserted, expiresAt } of this.#usedTokens) {
@@ -164,7 +173,7 @@ export class Transaction {
 
   /** @param {Table} table @param {Row} old @returns {Change} */
   #changeOf(table, old) {
-    return this.#changes.get(table)?.get(String(old.id)) ?? { base: old, row: old, written: new Set(), isExclusive: false };
+    return this.#changes.get(table)?.get(String(old.id)) ?? { base: old, row: old, written: new Set() };
   }
 
   /** @param {Table} table @param {Row} row @param {Change} change @param {Iterable<string>} names the columns that are new in it */
@@ -177,18 +186,19 @@ export class Transaction {
 
   /**
    * For each lock that the commit needs, what must be true under it.
-   * @returns {[name: string, holds: () => boolean][]}
+   * @returns {{ name: string, lock: Lock, holds: () => boolean }[]}
    */
   #conditions() {
-    /** @type {[string, () => boolean][]} */
+    /** @type {{ name: string, lock: Lock, holds: () => boolean }[]} */
     const conditions = [];
     for (const [table, changes] of this.#changes) {
       for (const [id, change] of changes) {
         const stored = () => select(table, undefined, sameAs(['id'], { id }))[0] ?? null;
-        if (change.isExclusive) conditions.push([lockName(table, ['id'], { id }), () => JSON.stringify(stored()) === JSON.stringify(change.base)]);
+        const isUnchanged = () => JSON.stringify(stored()) === JSON.stringify(change.base);
+        if (change.lock) conditions.push({ name: lockName(table, ['id'], { id }), lock: change.lock, holds: isUnchanged });
         const row = change.row ?? {};
         for (const columns of takenBy(table, change)) {
-          conditions.push([lockName(table, columns, row), () => this.count(table, sameAs(columns, row)) === 1]);
+          conditions.push({ name: lockName(table, columns, row), lock: 'cluster', holds: () => this.count(table, sameAs(columns, row)) === 1 });
         }
       }
     }
@@ -200,9 +210,11 @@ export class Transaction {
     if (this.#changes.size === 0) return true;
     const conditions = this.#conditions();
     if (conditions.length > 0) {
-      turn.lock(conditions.map(([name]) => name));
+      const inCluster = conditions.filter(({ lock }) => lock === 'cluster').map(({ name }) => name);
+      if (inCluster.length > 0) turn.lock(inCluster);
       this.holdsLocks = true;
-      if (!conditions.every(([, holds]) => holds())) return false;
+      for (const { name, lock } of conditions) if (lock === 'node') turn.lockHere(name);
+      if (!conditions.every(({ holds }) => holds())) return false;
     }
     // No query can follow the first write.
     const garbage = [...this.#changes].flatMap(([table, changes]) => {

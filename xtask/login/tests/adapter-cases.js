@@ -1,10 +1,11 @@
 // What Better Auth's suites leave out. This file is the module that adapter.test.js runs on real nodes.
 
+import { apiKey } from '@better-auth/api-key';
 import { map, sql } from '@numax/sdk';
 import { betterAuth, numaxAdapter } from '@numax/sdk/better-auth';
 
 export const options = {
-  plugins: [{
+  plugins: [apiKey(), {
     id: 'shop',
     schema: {
       order: {
@@ -28,7 +29,7 @@ function same(actual, expected) {
   if (JSON.stringify(actual) !== JSON.stringify(expected)) throw new Error(`expected ${JSON.stringify(expected)}, got ${JSON.stringify(actual)}`);
 }
 
-const refused = async (promise, text) => same(await promise.then(() => 'no error', (error) => error.message.includes(text) || error.message), true);
+const refused = async (promise, text) => same(await promise.then(() => 'no error', (error) => (error.cause ?? error).message.includes(text) || error.message), true);
 const where = (field, value, more) => [{ field, value, ...more }];
 const order = (db, data) => db.create({ model: 'order', data });
 const user = (db, email) => db.create({ model: 'user', data: { name: 'Ada', email } });
@@ -54,7 +55,39 @@ async function compareTexts(db, operators) {
   }
 }
 
+const sleep = (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds));
+
+/** Ways for a hook to wait before it goes on. */
+const WAITS = {
+  promise: async (next) => { await sleep(5); return next(); },
+  value: async (next) => { for (const value of [1, 2, 3]) await (void 0, value); return next(); },
+  rejection: async (next) => { try { await sleep(5).then(() => Promise.reject(new Error())); } catch { return next(); } },
+  chain: (next) => sleep(5).then(next),
+  timer: (next) => new Promise((resolve) => setTimeout(() => resolve(next()), 5)),
+  loop: async (next) => { for await (const _ of [sleep(5), 1]) continue; return next(); },
+};
+
 export const cases = {
+  async 'concurrent calls have their own transactions, and a call from a hook joins its caller'() {
+    // The hook signs up a guest for each user, and then refuses some of the users.
+    async function before({ name }) {
+      const [wait, outcome] = name.split('-');
+      if (outcome === 'guest') return;
+      await WAITS[wait](() => signUp(`${wait}-guest-${outcome}`));
+      if (outcome === 'refused') throw new Error('refused');
+    }
+    const password = { hash: async (text) => text };
+    const auth = betterAuth({
+      ...options, baseURL: 'http://localhost', logger: { disabled: true },
+      emailAndPassword: { enabled: true, password }, databaseHooks: { user: { create: { before } } },
+    });
+    const signUp = (name) => auth.api.signUpEmail({ body: { name, email: `${name}@example.com`, password: 'correct horse' } });
+    const waits = Object.keys(WAITS).sort();
+    const results = await Promise.allSettled(waits.flatMap((wait) => [signUp(`${wait}-refused`), signUp(`${wait}-stored`)]));
+    same(results.map(({ status }) => status), waits.flatMap(() => ['rejected', 'fulfilled']));
+    same(sql('SELECT name FROM auth_user ORDER BY name').map(({ name }) => name), waits.flatMap((wait) => [`${wait}-guest-stored`, `${wait}-stored`]));
+  },
+
   ...Object.fromEntries(Object.keys(OPERATORS).map((operator) => [`${operator} treats text as text, before and after the commit`, async (db) => {
     await db.transaction(async (transaction) => {
       for (const shelf of TEXTS) await order(transaction, { shelf });

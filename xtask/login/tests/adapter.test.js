@@ -68,6 +68,17 @@ for (const inTransaction of [false, true]) {
   }));
 }
 
+test("a node without a majority counts an API key's rate exactly", withLogs(async () => {
+  const { id } = await call(0, { call: 'create', model: 'apikey', data: { key: 'hash', requestCount: 0 } });
+  const where = [{ field: 'id', value: id }, { field: 'requestCount', operator: 'lt', value: 8 }];
+  const count = () => call(0, { call: 'incrementOne', model: 'apikey', where, increment: { requestCount: 1 } });
+  await cluster.partitioned(async () => {
+    const rows = await Promise.all(Array.from({ length: 12 }, count));
+    assert.deepEqual(rows.flatMap((row) => row?.requestCount ?? []).sort(), [1, 2, 3, 4, 5, 6, 7, 8]);
+  });
+  await allCount('apikey', [{ field: 'requestCount', value: 8 }], 1);
+}));
+
 test('without a majority, sign-up gets 503, and a refresh does not undo a sign-out', withLogs(async () => {
   const { cookie, text } = await post(0, '/api/auth/sign-up/email', person('bob'));
   const where = [{ field: 'token', value: JSON.parse(text).token }];

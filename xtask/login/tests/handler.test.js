@@ -1,46 +1,14 @@
-// `betterAuth` on the SDK's test nodes. Each request creates its own Better Auth, as a fresh instance does.
+// `betterAuth` on the SDK's test nodes.
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
 import { map, sql } from '@numax/sdk';
-import { betterAuth, policyTables } from '@numax/sdk/better-auth';
-import { node } from '@numax/sdk/test';
+import { policyTables } from '@numax/sdk/better-auth';
 import { createAuthEndpoint } from 'better-auth/api';
 import * as plugins from 'better-auth/plugins';
-import { SECRET, policyFor } from './policy.js';
-
-const folder = mkdtempSync(join(tmpdir(), 'numax-'));
-after(() => rmSync(folder, { recursive: true }));
-
-const ORIGIN = 'http://localhost';
-const ada = { name: 'Ada', email: 'ada@example.com', password: 'correct horse' };
-
-function start(more = {}, { policy = policyFor(more), env = { BETTER_AUTH_SECRET: SECRET }, interleave } = {}) {
-  const options = { baseURL: ORIGIN, emailAndPassword: { enabled: true }, logger: { disabled: true }, ...more };
-  writeFileSync(join(folder, 'policy.toml'), policy);
-  return node({ default: { fetch: (request) => betterAuth(options).handler(request) } }, { policy: join(folder, 'policy.toml'), env, interleave });
-}
-
-const send = (server, path, body, headers) => server.fetch(`${ORIGIN}/api/auth${path}`, {
-  method: body ? 'POST' : 'GET', body: JSON.stringify(body), headers: { origin: ORIGIN, 'content-type': 'application/json', ...headers },
-});
-const cookieOf = (response) => ({ cookie: response.headers.getSetCookie().map((line) => line.split(';')[0]).join('; ') });
-
-/** Collects the errors that the test's handlers log. */
-function logOf(t) {
-  const lines = [];
-  t.mock.method(console, 'error', (...parts) => lines.push(parts.join(' ')));
-  return () => lines.join('\n');
-}
-
-async function cluster(options) {
-  const nodes = [start(options), start(options), start(options)];
-  for (const [one, other] of [[0, 1], [1, 2], [0, 2]]) await nodes[one].sync(nodes[other]);
-  return nodes;
-}
+import { policyFor } from './policy.js';
+import { ada, cluster, cookieOf, logOf, send, start } from './test-nodes.js';
 
 test('a rate limit outlasts the instance, and a header does not evade it', async () => {
   const server = start();
@@ -52,6 +20,26 @@ test('a rate limit outlasts the instance, and a header does not evade it', async
   assert.equal(responses[3].headers.get('x-retry-after'), '10');
   server.at(Date.UTC(2030, 0, 1, 0, 0, 10));
   assert.equal((await attempt('10.0.0.1')).status, 401);
+});
+
+test("Better Auth's trusted proxies tell clients apart, and a client cannot name itself", async () => {
+  const statuses = async (trustedProxies) => {
+    const server = start({ advanced: { ipAddress: { trustedProxies } } });
+    server.at(Date.UTC(2030, 0, 1));
+    const all = [];
+    for (const host of [1, 2, 3, 4]) all.push((await send(server, '/sign-in/email', ada, { 'x-forwarded-for': `10.0.0.${host}` })).status);
+    return all;
+  };
+  assert.deepEqual(await statuses(['127.0.0.1']), [401, 401, 401, 401]);
+  assert.deepEqual(await statuses(['192.0.2.1']), [401, 401, 401, 429]);
+});
+
+test('reading a session counts only by a rule of the app', async () => {
+  for (const [customRules, second] of [[undefined, 200], [{ '/get-*': { window: 10, max: 1 } }, 429]]) {
+    const server = start({ rateLimit: { max: 1, customRules } });
+    server.at(Date.UTC(2030, 0, 1));
+    assert.deepEqual([(await send(server, '/get-session')).status, (await send(server, '/get-session')).status], [200, second]);
+  }
 });
 
 test('the response waits for background work', async () => {

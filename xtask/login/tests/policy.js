@@ -8,7 +8,7 @@ reuse = { max = 1000 }
 network.serve = true
 maps = ["auth:*"]
 expiring = ["auth:*"]
-env = ["BETTER_AUTH_SECRET", "BETTER_AUTH_URL"]
+env = ["BETTER_AUTH_SECRET", "BETTER_AUTH_SECRETS", "BETTER_AUTH_URL", "BETTER_AUTH_TRUSTED_ORIGINS"]
 locks = true
 random = true
 time = true

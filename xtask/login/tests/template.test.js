@@ -96,6 +96,37 @@ test('a user signs up, confirms the address, and is signed out everywhere', with
   assert.equal(usedNodes.size, 3);
 }));
 
+test("a page never shows or saves one account's note under another", withLogs(async (t) => {
+  const [page] = await openPages(t, [origin]);
+  const password = 'correct horse';
+  await submit(page, 'Sign up', 'fay@example.com', password, /^fay@/);
+  await page.fill('#add input', 'A draft of Fay');
+  await button(page, 'Sign out').click();
+  await submit(page, 'Sign up', 'gil@example.com', password, /^gil@/);
+  assert.equal(await page.inputValue('#add input'), '');
+  await addNote(page, 'A note of Gil');
+
+  /** Replaces the page's cookie, as a sign-in in another tab does. */
+  async function signInElsewhere(email) {
+    await eventually(async () => assert.ok((await page.request.post(`${origin}/api/auth/sign-in/email`, { headers: { origin }, data: { email, password } })).ok()));
+    await converged();
+  }
+  const gil = (await eventually(async () => (await sessionOf(page, origin)).user)).id;
+  await signInElsewhere('fay@example.com');
+  assert.equal((await page.request.get(`${origin}/api/notes?user=${gil}`)).status(), 409);
+  await page.fill('#add input', 'A secret of Gil');
+  await button(page, 'Add').click();
+  await allShow([page], status, 'The account has changed in another tab. Your change was not saved.');
+  assert.deepEqual([await signedInAs(page), await page.inputValue('#add input')], ['fay@example.com', '']);
+  await addNote(page, 'A note of Fay');
+  await allShow([page], notes, ['A note of Fay']);
+
+  await signInElsewhere('gil@example.com');
+  await button(page, 'Sign out everywhere').click();
+  await allShow([page], signedInAs, 'gil@example.com');
+  await allShow([page], notes, ['A note of Gil']);
+}));
+
 test('a user signs in through the provider, and is signed out everywhere', withLogs(async (t) => {
   const [laptop, phone] = await openPages(t, [origin, origin]);
   provider.isDown = true;
@@ -152,7 +183,7 @@ test("the project's own tests pass, and `npm run tables` adds the tables of a pl
   // Without this variable, the inner test runner would report to this one, and always exit with 0.
   const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
   const npm = async (...args) => (await promisify(execFile)('npm', args, { cwd: project, env })).stdout;
-  assert.match(await npm('test'), /pass 2/);
+  assert.match(await npm('test'), /pass 3/);
   const source = join(project, 'src/auth.ts');
   const plugin = "import { organization } from 'better-auth/plugins';\n";
   writeFileSync(source, plugin + readFileSync(source, 'utf8').replace('plugins: [],', 'plugins: [organization()],'));
