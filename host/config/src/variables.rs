@@ -26,6 +26,9 @@ pub(crate) const DEFAULT_VARIABLES: [(&str, &str); 2] =
 
 const PREFIX: &str = "NX_";
 
+/// The one variable of the build tool Nx that resembles a setting, `NX_SECRETS_DIR`.
+const NX_TOOL_VARIABLE: &str = "NX_SOCKET_DIR";
+
 /// The environment variables that numax itself reads. Guests never inherit them.
 pub fn own_variables() -> impl Iterator<Item = &'static str> {
     let others = [CONFIG_VARIABLE, API_TOKEN_VARIABLE, API_READ_TOKEN_VARIABLE];
@@ -77,12 +80,13 @@ fn intended(name: &str) -> Option<&'static str> {
     spellings.get(suggest(name.strip_prefix(PREFIX)?, &candidates)?).copied()
 }
 
-/// Whether Kubernetes or a Docker link has set the variable, for a service or a container with a name such as `nx-http`.
+/// Whether another program has set the variable. Kubernetes and Docker links do so for a service with a name such as `nx-http`.
 fn is_injected(name: &str, variables: &BTreeMap<String, String>) -> bool {
     // Docker sets LINK_NAME to a path, and LINK_ENV_X for each variable X of the linked container.
     let is_link =
         |link: &str| variables.get(&format!("{link}_NAME")).is_some_and(|path| path.starts_with('/'));
-    name.split('_').any(|word| matches!(word, "PORT" | "SERVICE"))
+    name == NX_TOOL_VARIABLE
+        || name.split('_').any(|word| matches!(word, "PORT" | "SERVICE"))
         || name.strip_suffix("_NAME").is_some_and(is_link)
         || name.split_once("_ENV_").is_some_and(|(link, _)| is_link(link))
 }
@@ -126,7 +130,7 @@ mod tests {
             "PORT SERVICE_HOST SERVICE_PORT_HTTP PORT_80_TCP_ADDR HTTP_PORT API_PORT PEERS_PORT TLS_PORT";
         let docker = "NAME=/web/nx ENV_FILES ENV_NX_HTTP NODES_NAME=/web/nx-nodes";
         let nx = "BASE HEAD DAEMON KEY PROFILE PARALLEL RUNNER TUI BAIL DRY_RUN CACHE_DIRECTORY MAX_CACHE_SIZE \
-                  CLOUD_ACCESS_TOKEN DEFAULT_PROJECT TASK_HASH WORKSPACE_ROOT VERBOSE_LOGGING API_URL API_KEY";
+                  CLOUD_ACCESS_TOKEN DEFAULT_PROJECT TASK_HASH WORKSPACE_ROOT VERBOSE_LOGGING API_URL API_KEY SOCKET_DIR";
         let remote_desktop = "CLIENT CONNECTION ROOT SYSTEM TEMP SESSION_ID";
         for variables in [kubernetes, docker, nx, remote_desktop] {
             assert_eq!(check(variables), Ok(()));

@@ -12,6 +12,7 @@ const ESCAPE: &str = "has a backslash, and numax reads no escapes; put the value
     backslash, or put a value of several lines in a file of --secrets-dir";
 const EXPANSION: &str =
     "has a `$`, and numax expands no variables; put the value in single quotes to keep it";
+const CARRIAGE_RETURN: &str = "has a carriage return; save the file with LF or CRLF line endings";
 const OWN_QUOTE: &str =
     "contains the quote that surrounds it; use the other quote, or a file of --secrets-dir";
 const OTHER_QUOTE: &str = "starts with a backtick or a typographic quote; put the value in single quotes";
@@ -52,6 +53,7 @@ fn ambiguity(written: &str, value: &str, quote: Option<char>) -> Option<&'static
     match quote {
         Some(quote) if value.contains(quote) => Some(OWN_QUOTE),
         Some('\'') => None,
+        _ if value.contains('\r') => Some(CARRIAGE_RETURN),
         None if value.split([' ', '\t']).any(|word| word.starts_with('#')) => Some(HASH),
         None if value.starts_with(['`', '‘', '’', '“', '”', '„']) => Some(OTHER_QUOTE),
         _ if value.trim().is_empty() => Some(EMPTY),
@@ -99,6 +101,7 @@ mod tests {
             ("#none", "#none", Some(HASH)),
             ("a#b=c$", "a#b=c$", None),
             ("one ", "one", Some(SPACES)),
+            ("1\rB=2", "1\rB=2", Some(CARRIAGE_RETURN)),
             ("", "", Some(EMPTY)),
             (r#""""#, "", Some(EMPTY)),
             (r#""a\nb""#, r"a\nb", Some(ESCAPE)),
