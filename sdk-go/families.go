@@ -38,6 +38,14 @@ func (c PnCounter) Increment(by uint64) error { return pnCounters.Increment(stri
 // Decrement takes by away.
 func (c PnCounter) Decrement(by uint64) error { return pnCounters.Decrement(string(c), by) }
 
+// Add adds an amount that can be negative.
+func (c PnCounter) Add(amount int64) error {
+	if amount < 0 {
+		return c.Decrement(-uint64(amount))
+	}
+	return c.Increment(uint64(amount))
+}
+
 // Get is the value.
 func (c PnCounter) Get() (int64, error) { return pnCounters.Get(string(c)) }
 

@@ -3,6 +3,7 @@ package numax_test
 import (
 	"errors"
 	"fmt"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -111,5 +112,14 @@ func TestAKeyThatEndsInAStarIsNotFollowedAsAPrefix(t *testing.T) {
 		if !errors.Is(err, numax.ErrInvalid) || !strings.Contains(err.Error(), "ends in *") {
 			t.Errorf("got %v", err)
 		}
+	}
+}
+
+func TestAPnCounterAddsNegativeAmounts(t *testing.T) {
+	numaxtest.New(t, nothing)
+	const stock = numax.PnCounter("stock")
+	err := errors.Join(stock.Add(math.MinInt64), stock.Add(math.MaxInt64), stock.Add(-7))
+	if total, err1 := stock.Get(); total != -8 || errors.Join(err, err1) != nil {
+		t.Fatal(total, err, err1)
 	}
 }

@@ -20,7 +20,7 @@ import (
 
 // Handle registers the handler, such as a *http.ServeMux; call it in main. nil is http.DefaultServeMux, as for ListenAndServe.
 //
-// An answer of 500 and more takes back what its turn wrote, whoever made it; other answers keep it. What is written of an answer
+// http.Error, a panic and any status of 500 or more roll the turn back; other responses commit it. What is written of an answer
 // of more than 4 KiB leaves at once, and each part commits what the handler wrote before. A body of up to 1 MiB is there before
 // the handler runs; waiting for more of a larger one commits, too. A panic is logged and answered with 500, as net/http's own
 // server does, and http.ErrAbortHandler breaks the answer off.
@@ -32,9 +32,9 @@ func Handle(h http.Handler) {
 }
 
 // Func is a handler that answers with what it returns: a string as text, []byte as it is, nil with 204, a [Blob] with its file,
-// anything else as JSON. An error takes back what the turn wrote: one of Fail is that answer; a refused call is answered with 403,
-// 400, 429 or 503; a wrong query and any other error with 500. Every error is logged, except one of Fail with a status below 500.
-// For HTML and other types there is http.HandlerFunc.
+// anything else as JSON. An error takes back what the turn wrote: one of Fail is that answer; ErrDenied, ErrQuota and
+// ErrUnavailable become 403, 429 and 503, and a search text that SQLite cannot parse 400. Any other error becomes 500, also ErrInvalid.
+// Every error is logged, except one of Fail with a status below 500. For HTML and other types there is http.HandlerFunc.
 type Func func(r *http.Request) (any, error)
 
 // ServeHTTP is that of http.Handler.
@@ -89,7 +89,6 @@ func fail(w http.ResponseWriter, r *http.Request, err error) {
 	numax_runtime_turn.Rollback()
 	var answer *httpError
 	var query *call.QueryError
-	var refused *call.Error
 	switch {
 	case errors.As(err, &answer):
 	case errors.Is(err, call.ErrDenied):
@@ -101,8 +100,6 @@ func fail(w http.ResponseWriter, r *http.Request, err error) {
 		answer = &httpError{http.StatusServiceUnavailable, "temporarily unavailable; try again"}
 	case errors.As(err, &query) && query.IsBadValue:
 		answer = &httpError{http.StatusBadRequest, "invalid search text or value"}
-	case query == nil && errors.As(err, &refused):
-		answer = &httpError{http.StatusBadRequest, refused.Error()}
 	default:
 		answer = &httpError{http.StatusInternalServerError, "internal error"}
 	}

@@ -96,8 +96,10 @@ fn write(mut body: ::axum::body::Body, out: &mut dyn io::Write) -> io::Result<()
     Ok(())
 }
 
-/// An app of axum as a handler: `numax::on!(http => numax::axum(app))` with `fn app() -> axum::Router`. An error of numax
-/// or an [`HttpError`] takes back what the turn wrote, though axum answers it, and so does any answer of 500 or more.
+/// An app of axum as a handler: `numax::on!(http => numax::axum(app))` with `fn app() -> axum::Router`.
+///
+/// Every response with a status of 400 or more rolls the turn back, because axum gives `Err(status)` and `Ok(status)` the same
+/// response. To keep a write, such as the count of failed logins, call [`turn::commit`](crate::turn::commit) first.
 pub fn axum(app: fn() -> Router) -> impl Fn(Request) -> Result {
     move |request| {
         let (head, mut body) = request.into_parts();
@@ -109,7 +111,7 @@ pub fn axum(app: fn() -> Router) -> impl Fn(Request) -> Result {
         };
         let request = ::http::Request::from_parts(head, body);
         let answer = now(app().call(request)).unwrap_or_else(|never| match never {});
-        if answer.extensions().get::<TakeBack>().is_some() {
+        if answer.status().is_client_error() || answer.extensions().get::<TakeBack>().is_some() {
             crate::turn::rollback();
         }
         // axum has put the length into the head, where it is known.

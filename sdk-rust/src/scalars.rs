@@ -63,6 +63,14 @@ impl PnCounter<'_> {
         Ok(host::pn_counters::decrement(self.0, by)?)
     }
 
+    /// Adds an amount that can be negative.
+    ///
+    /// # Errors
+    /// As [`Counter::increment`].
+    pub fn add(&self, amount: i64) -> Result {
+        if amount < 0 { self.decrement(amount.unsigned_abs()) } else { self.increment(amount.unsigned_abs()) }
+    }
+
     /// The value, with what this turn did.
     pub fn get(&self) -> Result<i64> {
         Ok(host::pn_counters::get(self.0)?)

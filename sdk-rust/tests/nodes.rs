@@ -94,3 +94,13 @@ fn a_key_that_ends_in_a_star_is_not_followed_as_a_prefix() {
         assert!(matches!(result, Err(Error::Invalid(reason)) if reason.contains("ends in *")));
     }
 }
+
+#[test]
+fn a_pn_counter_adds_negative_amounts() -> Result {
+    let stock = numax::PnCounter("stock");
+    for amount in [i64::MIN, i64::MAX, -7] {
+        stock.add(amount)?;
+    }
+    assert_eq!(stock.get()?, -8);
+    Ok(())
+}

@@ -124,8 +124,9 @@ async fn fail(how: String) -> axum::response::Result<StatusCode> {
         "conflict" => Err(HttpError(409, "not enough"))?,
         "invalid" => CARDS.remove("no id")?,
         "own" => Err(StatusCode::BAD_GATEWAY)?,
+        "status" => Err(StatusCode::CONFLICT)?,
         "panic" => panic!("as told"),
-        _ => {}
+        _ => numax::turn::commit(),
     }
     Ok(StatusCode::UNAUTHORIZED)
 }

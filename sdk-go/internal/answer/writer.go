@@ -74,7 +74,16 @@ func (w *writer) Header() http.Header { return w.header }
 func (w *writer) WriteHeader(status int) {
 	if w.status == 0 && status >= 200 { // the host has no way to send 1xx
 		w.status = status
+		if w.isFromError() {
+			turn.Rollback()
+		}
 	}
+}
+
+// isFromError recognises http.Error by the headers that it sets. They reach this writer through any middleware, even one that buffers.
+func (w *writer) isFromError() bool {
+	return w.status >= http.StatusBadRequest &&
+		w.header.Get("X-Content-Type-Options") == "nosniff" && w.header.Get("Content-Type") == "text/plain; charset=utf-8"
 }
 
 func (w *writer) Write(p []byte) (int, error) {

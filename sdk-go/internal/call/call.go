@@ -105,7 +105,6 @@ func Stored[V ~[]byte](x any) ([]byte, error) {
 	case error:
 		return nil, x
 	}
-	// The mistake is the program's. ErrInvalid would blame the client, and not be logged.
 	return nil, fmt.Errorf("a value must be a string, []byte or numax.JSON(…), not %T", x)
 }
 

@@ -10,6 +10,7 @@ import (
 	"numax.dev/sdk/internal/bind/numax_runtime_messaging"
 	"numax.dev/sdk/internal/bind/numax_runtime_request_handler"
 	"numax.dev/sdk/internal/bind/wasi_http_types"
+	"numax.dev/sdk/internal/leftovers"
 	"numax.dev/sdk/internal/wit/types"
 )
 
@@ -75,6 +76,7 @@ var Serve func(*wasi_http_types.IncomingRequest, *wasi_http_types.ResponseOutpar
 // Handle answers a request.
 func Handle(request *wasi_http_types.IncomingRequest, out *wasi_http_types.ResponseOutparam) {
 	start()
+	defer leftovers.Check(leftovers.Goroutines())
 	Serve(request, out)
 }
 
@@ -84,5 +86,6 @@ var ServeWhole func(method, url string, headers, body []byte, out *wasi_http_typ
 // Respond answers a request that comes in one call.
 func Respond(method, url string, headers, body []byte, out *wasi_http_types.ResponseOutparam) types.Option[numax_runtime_request_handler.Response] {
 	start()
+	defer leftovers.Check(leftovers.Goroutines())
 	return ServeWhole(method, url, headers, body, out)
 }

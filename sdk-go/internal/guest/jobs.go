@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	host "numax.dev/sdk/internal/bind/numax_runtime_job_handler"
+	"numax.dev/sdk/internal/leftovers"
 )
 
 // JobHandler runs one attempt. An error makes it a retry.
@@ -52,5 +53,6 @@ func (r *Registered) RunAttempt(job host.Job) (outcome host.Outcome) {
 // OnJob runs one attempt. The generated export calls it.
 func OnJob(job host.Job) host.Outcome {
 	start()
+	defer leftovers.Check(leftovers.Goroutines())
 	return Here.RunAttempt(job)
 }

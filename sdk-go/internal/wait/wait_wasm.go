@@ -53,6 +53,14 @@ func For(ctx context.Context, pollable *wasi_io_poll.Pollable) error {
 	}
 }
 
+// Goroutines counts this package's own goroutines. The one that polls can outlive the last waiter.
+func Goroutines() int {
+	if polling {
+		return 1
+	}
+	return 0
+}
+
 func add(w waiter) {
 	mutex.Lock()
 	defer mutex.Unlock()

@@ -2,14 +2,15 @@
 
 use super::{Body, Response, StatusCode, header, log};
 use crate::Error;
-use crate::error::{IN_QUERY, IN_QUERY_VALUE};
+use crate::error::IN_QUERY_VALUE;
 use std::error::Error as StdError;
 use std::fmt;
 
 /// An error that becomes this answer: `Err(HttpError(409, "not enough"))?`. What the turn wrote is taken back.
 ///
-/// An [`Error`] of this crate becomes the status that fits it: denied 403, invalid 400, quota 429, unavailable 503. A wrong query
-/// and any other error is a 500. Every error is logged with its causes, except an `HttpError` with a status below 500.
+/// An [`Error`] of this crate becomes the status that fits it: denied 403, quota 429, unavailable 503, and 400 for a search text that
+/// SQLite cannot parse. Any other error is a 500, also `Invalid`. Every error is logged with its causes, except an `HttpError` with a
+/// status below 500.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HttpError<T = &'static str>(pub u16, pub T);
 
@@ -93,15 +94,13 @@ impl<T: IntoResponse> IntoResponse for (u16, T) {
 pub(crate) fn parts(error: &Error) -> (u16, String) {
     log::error(error);
     match error {
-        Error::Invalid(what) if what.starts_with(IN_QUERY) => (500, "internal error\n".to_owned()),
         Error::Invalid(what) if what.starts_with(IN_QUERY_VALUE) => {
             (400, "invalid search text or value\n".to_owned())
         }
-        Error::Invalid(_) => (400, format!("{error}\n")),
         Error::Quota(_) => (429, "over quota; try again later\n".to_owned()),
         Error::Unavailable(_) => (503, "temporarily unavailable; try again\n".to_owned()),
         Error::Denied(_) => (403, "denied\n".to_owned()),
-        Error::Json(_) => (500, "internal error\n".to_owned()),
+        Error::Invalid(_) | Error::Json(_) => (500, "internal error\n".to_owned()),
     }
 }
 
@@ -143,6 +142,7 @@ mod tests {
         assert_eq!(answer(HttpError(409, "no")), (409, "no\n".into()));
         assert_eq!(answer(HttpError(409, "no".to_owned())), (409, "no\n".into()));
         assert_eq!(answer(Error::Denied("counters = [\"x\"]".into())), (403, "denied\n".into()));
+        assert_eq!(answer(Error::Invalid("the key is empty".into())), (500, "internal error\n".into()));
         assert_eq!(answer("a secret"), (500, "internal error\n".into()));
         #[cfg(feature = "json")]
         assert_eq!(answer(crate::Value("{".into()).json::<u8>().unwrap_err()).0, 500);

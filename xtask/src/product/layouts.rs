@@ -54,9 +54,14 @@ pub fn on_two_nodes(bench: &Bench) -> Result<()> {
 
 /// Each request counts a try, and only the last keeps it.
 fn errors(a: &str, b: &str) -> Result<()> {
-    for (how, wanted) in
-        [("conflict", 409), ("invalid", 400), ("own", 502), ("panic", 500), ("password", 401)]
-    {
+    for (how, wanted) in [
+        ("conflict", 409),
+        ("invalid", 500),
+        ("own", 502),
+        ("status", 409),
+        ("panic", 500),
+        ("password", 401),
+    ] {
         let (status, text) = ask("POST", &format!("{a}/tries"), how)?;
         ensure!(status == wanted && !text.contains("panicking"), "{how}: {status} {text}");
     }

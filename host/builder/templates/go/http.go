@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"unicode/utf8"
 
 	"numax.dev/sdk"
 	"numax.dev/sdk/onhttp"
@@ -24,6 +25,9 @@ func main() {
 // list answers with the list after a change.
 func list(change func(item string) error) http.Handler {
 	return onhttp.Func(func(r *http.Request) (any, error) {
+		if !utf8.ValidString(r.PathValue("item")) {
+			return nil, onhttp.Fail(http.StatusBadRequest, "the path is not percent-encoded UTF-8")
+		}
 		err := change(strings.ToLower(r.PathValue("item")))
 		all, err1 := items.All()
 		return all, errors.Join(err, err1)

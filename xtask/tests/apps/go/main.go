@@ -159,6 +159,7 @@ func main() {
 		return strings.Join(r.Header.Values(r.PathValue("name")), " | ")
 	})
 	addInstanceRoutes(mux)
+	addLeftoverRoutes(mux)
 	addResponseRoutes(mux)
 	mux.Handle("/library/", http.StripPrefix("/library", libraries()))
 	onhttp.Handle(mux)

@@ -13,6 +13,8 @@ var responses = map[string]func(http.ResponseWriter){
 	"html":   func(w http.ResponseWriter) { io.WriteString(w, "<html>tea") },
 	"empty":  func(w http.ResponseWriter) { w.WriteHeader(http.StatusNoContent) },
 	"failed": func(w http.ResponseWriter) { http.Error(w, "no tea", http.StatusServiceUnavailable) },
+	"error":  func(w http.ResponseWriter) { http.Error(w, "sold out", http.StatusConflict) },
+	"denied": func(w http.ResponseWriter) { w.WriteHeader(http.StatusUnauthorized) },
 	"status": func(w http.ResponseWriter) { w.WriteHeader(1000) },
 	"held":   func(w http.ResponseWriter) { io.WriteString(w, strings.Repeat("x", 4096)) },
 	"long": func(w http.ResponseWriter) {
