@@ -1,6 +1,6 @@
 // A todo list that all nodes share. The page in public/ writes with requests and reads from a feed.
 
-import { HttpError, follow, info, json, list, live, map, onPeer, peers, publish, set, turn, watch } from '@numax/sdk';
+import { HttpError, NumaxError, follow, info, json, list, live, map, onPeer, peers, publish, set, turn, watch } from '@numax/sdk';
 
 // Ticks are stored apart from titles, so a tick on one node and an edit on another both survive.
 const items = list('todo:items');
@@ -39,10 +39,10 @@ export default {
         add(await readJson(request));
         break;
       case 'PATCH /todos':
-        update(id, await readJson(request));
+        update(checkedId(id), await readJson(request));
         break;
       case 'DELETE /todos':
-        remove(id);
+        remove(checkedId(id));
         break;
       default:
         throw new HttpError(404, 'Not found.');
@@ -68,8 +68,8 @@ function update(id, body) {
   const todo = items.get(id)?.json();
   if (!todo) throw new HttpError(404, 'This todo has been deleted.');
   if ('title' in body) items.set(id, JSON.stringify({ ...todo, title: text(body, 'title') }));
-  if ('before' in body) items.move(id, { before: String(body.before) });
-  if ('behind' in body) items.move(id, { behind: String(body.behind) });
+  if ('before' in body) items.move(id, { before: checkedId(String(body.before)) });
+  if ('behind' in body) items.move(id, { behind: checkedId(String(body.behind)) });
   if (body.done === true) done.add(id);
   else if (body.done === false) done.remove(id);
   else if ('done' in body) throw new HttpError(400, '"done" must be true or false.');
@@ -93,6 +93,16 @@ function repair() {
   }
   // A todo was ticked on one node and deleted on another.
   for (const id of done) if (!items.get(id)) done.remove(id);
+}
+
+/** The list refuses a malformed id. Uncaught, that would be a 500 response. @param {string} id */
+function checkedId(id) {
+  try {
+    items.get(id);
+    return id;
+  } catch (error) {
+    throw error instanceof NumaxError && error.code === 'invalid' ? new HttpError(400, 'The id is malformed.') : error;
+  }
 }
 
 /** @param {Request} request @returns {Promise<Record<string, unknown>>} */

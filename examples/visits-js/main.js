@@ -10,7 +10,9 @@ const state = (c) => c.json({ languages: [...languages], visits: visits.get() })
 export default new Hono()
   .get('/', state)
   .post('/visits', (c) => {
-    visits.increment(Number(c.req.query('by') ?? 1));
+    const by = Number(c.req.query('by') ?? 1);
+    if (!Number.isSafeInteger(by) || by < 0) return c.text('by must be a whole number, 0 or more', 400);
+    visits.increment(by);
     languages.add('javascript');
     return state(c);
   })

@@ -2,11 +2,11 @@
 
 import { turn } from '#host';
 
-/** The answer to what a refused call prevented. */
-const STATUS = { denied: 403, invalid: 400, quota: 429, unavailable: 503 };
+/** The status for each error of the host. An invalid argument is the module's mistake, wherever its value came from. */
+const STATUS = { denied: 403, invalid: 500, quota: 429, unavailable: 503 };
 
 /** What the client is told in place of details that can name nodes, flags or lines of the policy. */
-const SHOWN = { denied: 'denied', quota: 'over quota; try again later', unavailable: 'temporarily unavailable; try again' };
+const SHOWN = { denied: 'denied', invalid: 'internal error', quota: 'over quota; try again later', unavailable: 'temporarily unavailable; try again' };
 
 /** How SQLite's errors begin for a search text, a pattern or a LIMIT that it cannot use. */
 const BAD_VALUES = ['fts5', 'unterminated string', 'unknown special query', 'expected integer', 'LIKE or GLOB pattern too complex', 'datatype mismatch'];
@@ -76,12 +76,12 @@ export class NumaxError extends HttpError {
     this.name = 'NumaxError';
     this.code = code;
     this.detail = detail;
-    this.publicMessage = SHOWN[code] ?? this.message;
+    this.publicMessage = SHOWN[code];
   }
 }
 
 /**
- * Gives a query's error `invalid` its status: 400 for a wrong parameter, which usually comes from the client, and otherwise 500.
+ * Gives a query's error `invalid` the status 400 if a parameter is wrong. Only SQLite can validate a client's search text.
  * @type {(error: unknown, parameters: unknown[]) => unknown}
  */
 export function queryError(error, parameters) {
@@ -90,7 +90,7 @@ export function queryError(error, parameters) {
   // A search for `e-mail` or `to:ada` names a column.
   const isSearched = detail.startsWith(NO_COLUMN) && parameters.some((x) => typeof x === 'string' && x.includes(detail.slice(NO_COLUMN.length)));
   const isValue = isSearched || (parameters.length > 0 && BAD_VALUES.some((start) => detail.startsWith(start)));
-  return Object.assign(error, isValue ? { publicMessage: 'invalid search text or value' } : { status: 500, publicMessage: 'internal error' });
+  return isValue ? Object.assign(error, { status: 400, publicMessage: 'invalid search text or value' }) : error;
 }
 
 /** Why the host cannot be called now. */

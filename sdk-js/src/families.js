@@ -76,11 +76,18 @@ class Counter extends Tally {
   calls = host.counters;
 }
 
+const isNegative = (amount) => (typeof amount === 'number' || typeof amount === 'bigint') && amount < 0;
+
 class PnCounter extends Tally {
   family = 'pn-counters';
   calls = host.pnCounters;
+  increment(by = 1) {
+    if (isNegative(by)) this.decrement(-by);
+    else super.increment(by);
+  }
   decrement(by = 1) {
-    call(this.calls.decrement, this.key, u64(by, 'the decrement'));
+    if (isNegative(by)) super.increment(-by);
+    else call(this.calls.decrement, this.key, u64(by, 'the decrement'));
   }
 }
 

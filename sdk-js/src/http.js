@@ -161,7 +161,8 @@ class OneCall {
    * @returns {Returned | undefined | Promise<Returned | undefined>}
    */
   finish() {
-    if (!this.held) return runCall(() => this.running).then(() => this.release());
+    // A promise job can have set a timer after the response.
+    if (!this.held || hasPendingWork()) return runCall(() => this.running).then(() => this.release());
     reportLeftovers();
     return this.release();
   }

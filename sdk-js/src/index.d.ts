@@ -55,7 +55,7 @@ export class HttpError extends Error {
 /** Why a call was refused: who can help is the operator, the caller, time, or the node. */
 export type Code = 'denied' | 'invalid' | 'quota' | 'unavailable';
 
-/** A call was refused. If it is not caught, it is logged with its stack, and the client gets 403, 400, 429 or 503. A wrong query gets 500. */
+/** A call was refused. If it is not caught, it is logged with its stack, and the client gets 403, 500, 429 or 503. A wrong search text gets 400. */
 export class NumaxError extends HttpError {
   constructor(code: Code, detail: string);
   readonly code: Code;
@@ -99,7 +99,9 @@ export interface Counter extends Named {
 
 /** A counter that goes both ways, and below zero when two nodes take away what was there once. */
 export interface PnCounter extends Counter {
-  /** Takes `by` away. */
+  /** Adds `by`, which can be negative. */
+  increment(by?: number | bigint): void;
+  /** Subtracts `by`, which can be negative. */
   decrement(by?: number | bigint): void;
 }
 

@@ -16,7 +16,7 @@ const waiting = new Map();
 /** Work that the current call of the host waits for, even if its handler does not. @type {Set<Promise<unknown>>} */
 const unfinished = new Set();
 
-/** Functions that release host resources when the current call ends. @type {Set<() => void>} */
+/** Functions that drop timers and release host resources when the current call ends. @type {Set<() => void>} */
 export const cleanups = new Set();
 
 /** @type {(() => void)[]} */

@@ -71,7 +71,7 @@ test('a connection follows at most 100 names, in a GET request', async (t) => {
     return new Response();
   });
   const responses = [await here.fetch('/100'), await here.fetch('/101'), await here.fetch('/1', { method: 'POST' })];
-  assert.deepEqual(responses.map(({ status }) => status), [200, 400, 400]);
+  assert.deepEqual(responses.map(({ status }) => status), [200, 500, 500]);
 });
 
 test('a limit of 0 means no limit', () => {

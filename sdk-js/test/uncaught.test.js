@@ -8,7 +8,7 @@ const FRAME = String.raw`\n +at fail \(.*uncaught\.js:8:`;
 const REJECTION = `^unhandled rejection: Error: out of tea${FRAME}`;
 
 const EXPECTED = {
-  'too-big': [400, String.raw`^NumaxError: invalid: [^]*uncaught\.js:25:`],
+  'too-big': [500, String.raw`^NumaxError: invalid: [^]*uncaught\.js:25:`],
   'at-once': [200, REJECTION],
   'after-response': [200, REJECTION],
   'after-timer': [200, REJECTION],

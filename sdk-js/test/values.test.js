@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { NumaxError, counter, docs, env, id, info, inTurns, json, list, local, map, maps, register, registers, set, turn, watch } from '@numax/sdk';
+import { NumaxError, counter, docs, env, id, info, inTurns, json, list, local, map, maps, pnCounter, register, registers, set, turn, watch } from '@numax/sdk';
 import { node } from '@numax/sdk/test';
 import { refuse } from '../src/errors.js';
 import { handler, onPeer } from '../src/on/peer.js';
@@ -21,6 +21,25 @@ test('what the engine would turn into something else is refused', () => {
   fails(() => list('a').insert('middle', 'x'), TypeError);
   fails(() => [...map('a').entries({ limit: -1 })], 'invalid');
   assert.equal(counter('a').get(), 0);
+});
+
+test('a pnCounter takes negative amounts', () => {
+  node({});
+  const stock = pnCounter('stock');
+  stock.increment(-1);
+  stock.increment(-10n);
+  stock.decrement(-3);
+  assert.equal(stock.get(), -8);
+  for (const by of [-1.5, -(2 ** 64), -(2n ** 64n), -Infinity]) fails(() => stock.increment(by), 'invalid');
+  fails(() => stock.decrement('-1'), TypeError);
+});
+
+test('an invalid argument is a 500 response without details', async (t) => {
+  t.mock.method(console, 'error', () => {});
+  for (const fetch of [() => counter('a').increment(-1), () => register('a').set(new Uint8Array(2 << 20))]) {
+    const response = await node({ default: { fetch } }).fetch('/');
+    assert.deepEqual([response.status, await response.text()], [500, 'internal error\n']);
+  }
 });
 
 test('what is read can say its text and its JSON', () => {

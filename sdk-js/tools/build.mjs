@@ -18,6 +18,7 @@ import { pathToFileURL } from 'node:url';
 import { parse as parseScript } from 'acorn';
 import { build, formatMessages } from 'esbuild';
 import { engine, run } from './engine.mjs';
+import { rollBackInRouters } from './routers.mjs';
 import { unicodePolyfills } from './unicode/polyfills.mjs';
 
 /**
@@ -68,6 +69,7 @@ async function bundle({ entry, sdk }, exports) {
         const name = path.slice('@numax/sdk/'.length) || 'index';
         return { path: join(sdk, `${name}.js`), sideEffects: name === 'building' || name.includes('/install') };
       });
+      rollBackInRouters(b);
       // The SDK's optional peer dependency is the project's, and this copy of the SDK can lie outside the project.
       b.onResolve({ filter: /^better-auth\// }, ({ path, kind, importer }) =>
         importer.startsWith(sdk) ? b.resolve(path, { kind, resolveDir: dirname(entry) }) : undefined);

@@ -3,7 +3,7 @@
 import { now, subscribeInstant } from 'wasi:clocks/monotonic-clock@0.2.12';
 import { LONG_TIMER } from '../errors.js';
 import { isRunning } from '../values.js';
-import { unwatch, watch } from '../loop.js';
+import { cleanups, unwatch, watch } from '../loop.js';
 import { reportOldRejections, shortTimers } from '../uncaught.js';
 import { define } from './idl.js';
 
@@ -16,7 +16,21 @@ let lastId = 0;
 
 const clock = { subscribe: () => subscribeInstant(timers[0].due) };
 
-const rearm = () => (timers.length > 0 ? watch(clock, fire) : unwatch(clock));
+function rearm() {
+  if (timers.length > 0) {
+    watch(clock, fire);
+    cleanups.add(dropAll);
+  } else {
+    unwatch(clock);
+    cleanups.delete(dropAll);
+  }
+}
+
+/** Timers end with the call that set them. In a reused instance, they would otherwise fire in the turn of another request. */
+function dropAll() {
+  timers.length = 0;
+  rearm();
+}
 
 /** @param {Timer} timer */
 function insert(timer) {

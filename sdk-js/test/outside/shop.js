@@ -1,7 +1,6 @@
 // What the documentation shows of everything but counting visits.
 
 import { Hono } from 'hono';
-import { HTTPException } from 'hono/http-exception';
 import { stream } from 'hono/streaming';
 import {
   HttpError, counter, cron, every, follow, json, list, map, onPeer, pnCounter, publish, register, subscribe, turn, watch,
@@ -32,7 +31,6 @@ app.post('/fail/:how', (c) => {
   counter('tries').increment();
   const how = c.req.param('how');
   if (how === 'error') throw new Error('as told');
-  if (how === 'hono') throw new HTTPException(409, { message: 'kept' });
   if (how === 'object') register('a').set({ not: 'bytes' });
   return c.text(how, Number(how));
 });

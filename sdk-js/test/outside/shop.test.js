@@ -29,7 +29,7 @@ test('a transfer never does half', async () => {
 
 test('an answer of 500 and more takes back what was written, others keep it', async () => {
   const { fetch } = node(shop);
-  for (const [how, status, tries] of [['error', 500, 0], ['500', 500, 0], ['503', 503, 0], ['object', 500, 0], ['401', 401, 1], ['hono', 409, 2]]) {
+  for (const [how, status, tries] of [['error', 500, 0], ['500', 500, 0], ['503', 503, 0], ['object', 500, 0], ['401', 401, 1]]) {
     assert.equal((await fetch(`/fail/${how}`, { method: 'POST' })).status, status, how);
     assert.equal(counter('tries').get(), tries, how);
   }
