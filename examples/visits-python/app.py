@@ -11,7 +11,10 @@ def http(request: Request):
         case ["GET"]:
             pass
         case ["POST", "visits"]:
-            visits.increment(request.query("by", int, 1))
+            by = request.query("by", int, 1)
+            if by < 0:
+                raise HttpError(400, "by must be 0 or more")
+            visits.increment(by)
             languages.add("python")
         case ["PUT", "languages", name]:
             languages.add(name)

@@ -12,6 +12,7 @@ from typing import Any, TypeAlias
 from urllib.parse import quote, unquote
 
 from numax import _host
+from numax._lifespan import in_lifespan
 from numax.errors import HttpError
 from numax.http import Request, Response, by_name
 
@@ -32,6 +33,7 @@ class _Call:
         self._task = loop.create_task(self._run(app, scope))
 
     async def _run(self, app: App, scope: Message) -> None:
+        in_lifespan.set(scope["type"] == "lifespan")
         try:
             await app(scope, self._receive, self._send)
         except (Exception, SystemExit) as error:

@@ -21,6 +21,9 @@ job_types: Any = None
 after_call: list[Callable[[], None]] = []
 """Functions that log the errors which a call has left behind. The instance may end after any call, without a garbage collection."""
 
+after_request: list[Callable[[], None]] = []
+"""The functions that replace those of `after_call` after a request or a job, whose instance may be reused."""
+
 
 @cache
 def settle() -> None:
@@ -37,6 +40,11 @@ def settle() -> None:
 def end_call() -> None:
     for report in after_call:
         report()
+
+
+def end_request() -> None:
+    for check in after_request:
+        check()
 
 
 def _tell(f: Callable[..., Any], *args: Any) -> None:
@@ -122,6 +130,6 @@ class JobHandler:
             settle()
             kind, delay_ms, reason = jobs.run_attempt(job.queue, job.id, job.payload, job.attempt)
         finally:
-            end_call()
+            end_request()
         case = getattr(job_types, f"Outcome_{kind.title()}")
         return case() if kind == "done" else case(delay_ms if kind == "later" else reason)

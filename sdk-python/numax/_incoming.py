@@ -30,7 +30,7 @@ class IncomingHandler:
         try:
             serve(_handlers.module.http, request, response_out)
         finally:
-            _handlers.end_call()
+            _handlers.end_request()
 
 
 def serve(handler: Callable[[Request], Any], request: Any, response_out: Any) -> None:

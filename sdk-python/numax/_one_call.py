@@ -28,7 +28,7 @@ class RequestHandler:
         try:
             return serve(_handlers.module.http, method, url, headers, body, out)
         finally:
-            _handlers.end_call()
+            _handlers.end_request()
 
 
 def serve(handler: Callable[[Request], Any], method: str, url: str, headers: bytes, body: bytes, out: Any) -> Any:

@@ -24,12 +24,12 @@ class NumaxError(HttpError):
     code = ""
     """"denied", "invalid", "quota" or "unavailable": who can help is the operator, the caller, time, or the node."""
     _status = 500
-    _public = ""
+    _public = "internal error"
 
     def __init__(self, detail: str) -> None:
         super().__init__(self._status, f"{self.code}: {detail}")
         self.detail = detail
-        self.public_message = self._public or str(self)
+        self.public_message = self._public
         """A text for the client. Unlike `detail`, it names no nodes, flags, policy lines or SQL."""
 
 
@@ -40,9 +40,9 @@ class Denied(NumaxError, PermissionError):
 
 
 class Invalid(NumaxError, ValueError):
-    """An argument breaks a limit. It will not work later either. The status is 400, or 500 for a wrong query."""
+    """An argument breaks a limit. It will not work later either. The status is 500, or 400 for a wrong search text."""
 
-    code, _status = "invalid", 400
+    code, _status, _public = "invalid", 500, "internal error"
 
 
 class Quota(NumaxError):
@@ -65,12 +65,14 @@ _BAD_VALUES = (
 
 
 def query_error(error: Invalid, parameters: tuple[object, ...]) -> Invalid:
-    """Gives a query's error its status: 400 for a wrong parameter, which usually comes from the client, and otherwise 500."""
+    """Gives a query's error the status 400 if a parameter is wrong. Only SQLite can validate a client's search text."""
     # A search for `e-mail` or `to:ada` names a column.
     column = error.detail.removeprefix("no such column: ")
     is_searched = column != error.detail and any(isinstance(x, str) and column in x for x in parameters)
     is_value = is_searched or (bool(parameters) and error.detail.startswith(_BAD_VALUES))
-    error.status, error.public_message = (400, "invalid search text or value") if is_value else (500, "internal error")
+    if is_value:
+        error.status = 400
+        error.public_message = "invalid search text or value"
     return error
 
 

@@ -126,9 +126,19 @@ class PnCounter(Counter):
 
     family = "pn-counters"
 
+    def increment(self, by: int = 1) -> None:
+        """Adds `by`, which can be negative."""
+        if isinstance(by, int) and by < 0:
+            self.decrement(-by)
+        else:
+            super().increment(by)
+
     def decrement(self, by: int = 1) -> None:
-        """Takes `by` away."""
-        call(self._host.decrement, self.key, unsigned(by, 64, "the decrement"))
+        """Subtracts `by`, which can be negative."""
+        if isinstance(by, int) and by < 0:
+            super().increment(-by)
+        else:
+            call(self._host.decrement, self.key, unsigned(by, 64, "the decrement"))
 
 
 class Register(Named):

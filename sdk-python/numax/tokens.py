@@ -111,7 +111,6 @@ def _check_signature(header: dict[str, Any], signed: bytes, signature: bytes, ke
             if call(_host.crypto.verify, _host.crypto.Scheme(scheme, digest), _public_key(key, identifier), signed, signature):
                 return
         except ValueError as error:
-            # `Invalid` would blame the client with a 400 response.
             detail = error.detail if isinstance(error, Invalid) else error
             raise ValueError(f"cannot use the JWK {key.get('kid', '')!r}: {detail}") from None
     raise InvalidToken("wrong signature")

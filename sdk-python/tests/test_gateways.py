@@ -20,7 +20,7 @@ class Errors(unittest.TestCase):
             numax.Register("r").set(bytes(2 << 20))
 
         response, log = get(handler)
-        self.assertEqual(response.status, 400)
+        self.assertEqual((response.status, response.text()), (500, "internal error\n"))
         self.assertRegex(log, r"(?s)in handler.*Invalid: invalid: a value")
 
     def test_a_deliberate_refusal_is_not_logged(self):

@@ -74,7 +74,7 @@ class Limits(unittest.TestCase):
         node = node_of(lambda request: [follow(Map(str(n))) for n in range(request.query("n", int))])
         with contextlib.redirect_stderr(io.StringIO()):
             statuses = [node.http(*request).status for request in [("GET", "/?n=100"), ("GET", "/?n=101"), ("POST", "/?n=1")]]
-        self.assertEqual(statuses, [200, 400, 400])
+        self.assertEqual(statuses, [200, 500, 500])
 
     def test_a_limit_of_0_is_no_limit(self):
         node_of()

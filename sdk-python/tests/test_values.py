@@ -12,6 +12,14 @@ class Values(unittest.TestCase):
     def setUp(self) -> None:
         Node(SimpleNamespace())
 
+    def test_a_pn_counter_takes_negative_amounts(self) -> None:
+        stock = numax.PnCounter("stock")
+        stock.increment(-11)
+        stock.decrement(-3)
+        self.assertEqual(stock.get(), -8)
+        self.assertRaises(Invalid, stock.increment, -(2**64))
+        self.assertRaises(Invalid, Counter("visits").increment, -1)
+
     def test_queries_forms_and_answers_with_headers(self) -> None:
         node = Node(SimpleNamespace(http=lambda request: ([request.query("done", bool), request.form], {"x-kind": "list"})))
         answer = node.http("POST", "/?done=false", "title=green+tea")

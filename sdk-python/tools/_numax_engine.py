@@ -199,6 +199,8 @@ def load_module(module: dict[str, Any]) -> None:
         print(f"warning: {hint}")
 
     needed = library_imports(module["modules"])
+    if "job-handler" in module["exports"]:
+        needed.append("wasi:http/types")  # See `_prevent_reuse` in loop.py.
     Path("/out/imports.json").write_text(json.dumps(needed))
     Path("/out/frozen-reads.json").write_text(json.dumps([read._asdict() for read in reads]), encoding="utf-8")
     exchange.unavailable = ""

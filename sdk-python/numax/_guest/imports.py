@@ -14,9 +14,14 @@ from numax._guest.archive import PackedFile
 ADAPTERS = {
     "anyio.to_thread": ("loop", "adapt_anyio"),
     "asyncio": ("loop", "adapt_asyncio"),
+    "django.core.handlers.base": ("frameworks", "adapt_django_views"),
+    "django.core.handlers.exception": ("frameworks", "adapt_django_middleware"),
+    "flask.app": ("frameworks", "adapt_flask"),
     "hashlib": ("stdlib", "adapt_hashlib"),
     "http.client": ("http_client", "adapt_http_client"),
     "httpx": ("httpx_transport", "adapt_httpx"),
+    "rest_framework.views": ("frameworks", "adapt_rest_framework"),
+    "starlette._exception_handler": ("frameworks", "adapt_starlette"),
     "urllib3.connection": ("http_client", "adapt_urllib3"),
     "zoneinfo": ("stdlib", "adapt_zoneinfo"),
 }

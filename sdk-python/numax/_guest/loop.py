@@ -9,14 +9,19 @@ import traceback
 import weakref
 from typing import Any, NoReturn, TypeVar
 
-from wit_world.imports import monotonic_clock, poll
+from wit_world.imports import http_types, monotonic_clock, poll
 
 from numax import _handlers, _inline
+from numax._lifespan import in_lifespan
 
 F = TypeVar("F", bound=asyncio.Future[Any])
 
 _futures: set[weakref.ref[asyncio.Future[Any]]] = set()
 """The tasks and futures that may still fail. A `WeakSet` would run Python code for each of them."""
+
+_loops: weakref.WeakSet[EventLoop] = weakref.WeakSet()
+
+_unfinished_bodies: list[object] = []
 
 
 def _tracked(future: F) -> F:
@@ -54,6 +59,7 @@ class EventLoop(asyncio.BaseEventLoop):
     def __init__(self) -> None:
         super().__init__()
         self._selector = _Selector()
+        _loops.add(self)
 
     def _run_once(self) -> None:
         if self._scheduled:
@@ -101,6 +107,21 @@ def _log_failures() -> None:
                 traceback.print_exception(future.exception())
 
 
+def _has_pending_work() -> bool:
+    """Whether a request has left a task or a timer that can still run."""
+    tasks = [task for reference in list(_futures) if isinstance(task := reference(), asyncio.Task)]
+    pending: list[Any] = [task for task in tasks if not task.done() and not task.get_loop().is_closed()]
+    pending += [timer for loop in _loops for timer in loop._scheduled if not timer.cancelled()]
+    return any(not work.get_context().get(in_lifespan) for work in pending)
+
+
+def _prevent_reuse() -> None:
+    """Ends pending work together with the instance. It would otherwise go on in the turn of another request."""
+    if _has_pending_work():
+        # A node never reuses an instance that has an unfinished body. No client receives this one.
+        _unfinished_bodies.append(http_types.OutgoingResponse(http_types.Fields()).body())
+
+
 async def ready(pollable: Any) -> None:
     """Waits for a pollable while other tasks run."""
     loop: Any = asyncio.get_running_loop()
@@ -122,6 +143,7 @@ def adapt_asyncio(module: Any) -> None:
 
     module.gather = tracked_gather
     _handlers.after_call.append(_log_failures)
+    _handlers.after_request += [_log_failures, _prevent_reuse]
 
 
 def adapt_anyio(to_thread: Any) -> None:

@@ -20,7 +20,6 @@ def _derive(function: Any, *arguments: object, **numbers: int) -> bytes:
                 raise ValueError(f"{name} must be greater than 0")
         return bytes(call(function, *arguments, *numbers.values()))
     except Invalid as error:
-        # `Invalid` would blame the client with a 400 response.
         raise ValueError(error.detail) from None
 
 

@@ -4,6 +4,8 @@ import numax
 from django.conf import settings
 from django.core.wsgi import get_wsgi_application
 
+orders = numax.Counter("orders")
+
 settings.configure(
     ALLOWED_HOSTS=["*"],
     MIDDLEWARE=["django.middleware.locale.LocaleMiddleware", "django.middleware.common.CommonMiddleware"],

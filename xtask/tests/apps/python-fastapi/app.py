@@ -3,7 +3,7 @@
 from typing import Annotated
 
 import numax
-from fastapi import Depends, FastAPI, Request
+from fastapi import Depends, FastAPI, HTTPException, Request
 from pydantic import BaseModel
 
 app = FastAPI()
@@ -28,6 +28,8 @@ async def book(request: Request) -> int:
     guest = (await request.body()).decode()
     if not numax.turn.once(guest):
         return -1
+    if "full" in request.query_params:
+        raise HTTPException(409, "sold out")
     numax.turn.lock("seats")
     print("booking for", guest, flush=True)
     taken: int = numax.sql("SELECT count(*) AS taken FROM seats")[0]["taken"]

@@ -101,6 +101,27 @@ def too_big():
     Map("cases:big")["value"] = bytes(2 << 20)
 
 
+@site.errorhandler(LookupError)
+def handle_lookup_error(_error):
+    Map(f"cases:errors:{flask.request.args['key']}")["on-error"] = ""
+    return "handled", 422
+
+
+@site.get("/flask/errors/<how>")
+def refuse(how):
+    written = Map(f"cases:errors:{flask.request.args['key']}")
+    if how == "kept":
+        return ",".join(field for field, _ in written) or "nothing"
+    written["handler"] = ""
+    if how == "abort":
+        flask.abort(409)
+    if how == "redirect":
+        flask.abort(flask.redirect("/", 303))
+    if how == "own":
+        raise LookupError
+    return "wrong password", 401
+
+
 @site.get("/flask/range")
 def part():
     return flask.send_file(io.BytesIO(b"0123456789"), download_name="grün.txt")

@@ -8,6 +8,7 @@ import httpx
 from numax import Counter, HttpError, fetch
 from starlette.applications import Starlette
 from starlette.background import BackgroundTask
+from starlette.exceptions import HTTPException
 from starlette.middleware import Middleware
 from starlette.middleware.base import BaseHTTPMiddleware
 from starlette.responses import JSONResponse, PlainTextResponse, StreamingResponse
@@ -58,6 +59,8 @@ def page(request):
 
 def order(request):
     orders.increment()
+    if "status" in request.query_params:
+        raise HTTPException(int(request.query_params["status"]))
     raise HttpError(409, "sold out") if "polite" in request.query_params else ValueError("no more tea")
 
 
