@@ -4,7 +4,7 @@ use numax_replica::{
     OpenError, Replica,
     at_rest::{StateView, now_ms},
 };
-use numax_store::{Engine, Filler, Table};
+use numax_store::{Engine, Filler};
 
 use crate::{
     Facts, Progress, SnapshotError,
@@ -38,7 +38,7 @@ pub(crate) fn write(
     Ok(Manifest::new(created_ms, options.cluster.clone(), replica.node(), engine, counts))
 }
 
-/// Copies all rows of a view into a draft, and adds the facts.
+/// Copies all rows of a view into a draft, and adds the facts. Deleted text is left out.
 pub(crate) fn write_rows(
     draft: &Draft,
     view: &StateView,
@@ -50,7 +50,7 @@ pub(crate) fn write_rows(
     let (made, mut counts) = (numax_store::open(engine, draft.path(), None)?, Counts::default());
     let mut filler = Filler::new(&*made);
     // A snapshot of rows that are lost would look sound, and push good ones out.
-    view.verify::<SnapshotError>(&Table::ALL, |row| {
+    view.copy_folded::<SnapshotError>(|row| {
         if is_closed() {
             return Err(OpenError::from(numax_replica::CommitError::Closed).into());
         }

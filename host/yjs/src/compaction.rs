@@ -36,6 +36,33 @@ pub struct Budget {
 }
 
 impl RichDocument {
+    /// Makes the next [`commit`](Self::commit) drop all deleted content, however little space that saves.
+    pub fn erase_at_commit(&mut self) {
+        self.must_erase = true;
+    }
+
+    /// Whether the next commit does that. It then needs a budget for the whole document.
+    pub fn is_erasing(&self) -> bool {
+        self.must_erase
+    }
+
+    /// Rewrites every segment that has deleted content.
+    pub(crate) fn erase(&mut self, budget: &mut Budget) -> Vec<RowChange> {
+        let deletes = Update::deletes_of(&self.updates());
+        let has_deleted_content = |update: &Update| {
+            let stripped = update.stripped(&deletes, &self.garbage, Strip::All);
+            let own = update.runs.values().map(|run| &run.bytes);
+            stripped.is_ok_and(|stripped| !own.eq(stripped.runs.values().map(|run| &run.bytes)))
+        };
+        let segments = self.segments.iter().filter(|(_, segment)| has_deleted_content(&segment.update));
+        let ids: Vec<Bytes> = segments.map(|(id, _)| id.clone()).collect();
+        let mut changes = Vec::new();
+        for group in ids.chunks(FAN_IN) {
+            changes.extend(self.merge(group, &deletes, Strip::All, budget).into_iter().flatten());
+        }
+        changes
+    }
+
     pub(crate) fn compact(&mut self, budget: &mut Budget) -> Vec<RowChange> {
         let mut groups: Vec<Vec<Bytes>> =
             SIZE_CLASSES.iter().filter_map(|class| self.full_class(class, budget.rows / 4)).collect();
@@ -57,7 +84,7 @@ impl RichDocument {
         }
         let mut changes = Vec::new();
         for group in groups {
-            changes.extend(self.merge(&group, &deletes, budget).into_iter().flatten());
+            changes.extend(self.merge(&group, &deletes, Strip::IfSmaller, budget).into_iter().flatten());
         }
         changes
     }
@@ -90,7 +117,13 @@ impl RichDocument {
     }
 
     /// Returns `None`, and changes no segment, if the group exceeds the budget or an earlier merge has taken a member.
-    fn merge(&mut self, group: &[Bytes], deletes: &Deletes, budget: &mut Budget) -> Option<Vec<RowChange>> {
+    fn merge(
+        &mut self,
+        group: &[Bytes],
+        deletes: &Deletes,
+        strip: Strip,
+        budget: &mut Budget,
+    ) -> Option<Vec<RowChange>> {
         let (mut changes, mut updates, mut size) = (Vec::new(), Vec::new(), 0);
         for id in group {
             let segment = self.segments.get(id)?;
@@ -101,7 +134,7 @@ impl RichDocument {
         }
         budget.read = budget.read.checked_sub(size)?;
         let union = Update::union(&updates, &Clocks::new()).ok()?;
-        let stripped = union.stripped(deletes, &self.garbage, Strip::IfSmaller).ok()?;
+        let stripped = union.stripped(deletes, &self.garbage, strip).ok()?;
         let (id, merged) = Segment::new(stripped, Source::Compaction);
         let rows = budget.rows.checked_sub(changes.len() + merged.rows(&id).len())?;
         *budget = Budget { write: budget.write.checked_sub(merged.size())?, rows, ..*budget };

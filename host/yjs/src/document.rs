@@ -48,6 +48,8 @@ pub struct RichDocument {
     pub(crate) garbage: Garbage,
     /// About how many bytes were inserted or deleted since then.
     pub(crate) unswept: usize,
+    /// Whether the next commit rewrites every segment that has deleted content.
+    pub(crate) must_erase: bool,
 }
 
 impl RichDocument {
@@ -253,8 +255,12 @@ impl RichDocument {
     /// Turns the open turn's edits into a segment, and compacts others within `budget`. The changes must be committed in one batch.
     pub fn commit(&mut self, budget: &mut crate::Budget) -> Vec<RowChange> {
         self.count_written();
+        let erases = std::mem::take(&mut self.must_erase);
+        if erases {
+            self.unswept += self.size();
+        }
         let has_swept = self.sweep_if_due();
-        let mut changes = self.compact(budget);
+        let mut changes = if erases { self.erase(budget) } else { self.compact(budget) };
         self.commit_published(&mut changes);
         if self.has_written() {
             let written = std::mem::take(&mut self.written);

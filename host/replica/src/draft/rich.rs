@@ -235,9 +235,10 @@ impl Draft {
         let write = |RowChange { name, value, replaces }| {
             (name, RowWrite { takes: Takes::All, put: value, replaces })
         };
+        let mut budget = self.usage.compaction_budget(key.as_bytes(), rich.is_erasing());
         let mut writes = BTreeMap::new();
         // A compaction can write a segment that it has just removed. The later change counts.
-        writes.extend(rich.commit(&mut self.usage.compaction_budget(key.as_bytes())).into_iter().map(write));
+        writes.extend(rich.commit(&mut budget).into_iter().map(write));
         if writes.is_empty() {
             return None;
         }

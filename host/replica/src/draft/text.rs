@@ -146,7 +146,10 @@ impl Draft {
     /// See [`DraftError`].
     pub fn text_clear(&mut self, key: &Key) -> Result<(), DraftError> {
         if !self.holds_plain(key)? {
-            return self.rich_edit(key, true, |rich, _| rich.clearing());
+            return self.rich_edit(key, true, |rich, _| {
+                rich.erase_at_commit();
+                rich.clearing()
+            });
         }
         let size = self.text_held(key)?.0.document.size();
         if size == 0 {

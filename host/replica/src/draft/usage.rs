@@ -185,17 +185,20 @@ impl Usage {
         self.0 = self.0.minus(old).plus(new);
     }
 
-    /// What is left of the batch to compact a rich document.
-    pub(super) fn compaction_budget(&self, key: &[u8]) -> numax_yjs::Budget {
+    /// What is left of the batch to compact a rich document. A turn that `erases` one may rewrite all of it.
+    pub(super) fn compaction_budget(&self, key: &[u8], erases: bool) -> numax_yjs::Budget {
         const ROWS: usize = 128;
         /// A row has a dot for each node that wrote the same segment concurrently.
         const DOTS: usize = 16;
         const READ: usize = 8 << 20;
-        let rows = ROWS
+        let row_bytes = Op::bound(key.len(), SEGMENT_ROW, DOTS, 0);
+        let most_rows = if erases { ROWS.max(MAX_BATCH_BYTES / 4 / row_bytes) } else { ROWS };
+        let most_read = if erases { MAX_REPLACED } else { READ };
+        let rows = most_rows
             .min(MAX_BATCH_OPS.saturating_sub(self.0.ops))
             .min(MAX_BATCH_DOTS.saturating_sub(self.0.dots) / DOTS);
-        let taken = self.0.bytes + rows * Op::bound(key.len(), SEGMENT_ROW, DOTS, 0);
-        let read = READ.saturating_sub(self.0.replaces.saturating_sub(self.0.folds));
+        let taken = self.0.bytes + rows * row_bytes;
+        let read = most_read.saturating_sub(self.0.replaces.saturating_sub(self.0.folds));
         numax_yjs::Budget { read, write: MAX_BATCH_BYTES.saturating_sub(taken), rows }
     }
 

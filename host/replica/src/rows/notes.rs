@@ -14,7 +14,7 @@ use super::{
 };
 use crate::error::OpenError;
 
-const NOTES: &[u8] = b"notes";
+pub(super) const NOTES: &[u8] = b"notes";
 /// The version of their form.
 const VERSION: u8 = 1;
 
@@ -66,7 +66,7 @@ impl Notes {
         self.filled.as_ref().is_none_or(|filled| filled.until >= end())
     }
 
-    fn encode(&self) -> Bytes {
+    pub(super) fn encode(&self) -> Bytes {
         let mut out = vec![VERSION, u8::from(self.node.is_some())];
         out.extend_from_slice(self.node.as_ref().map_or(&[], |node| &node.0[..]));
         put_varint(&mut out, self.position);

@@ -3,12 +3,16 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use numax_crdt::{Key, Kind, Origin, Range, RowError, Rows, RowsInOrder, VersionVector, rows::past};
+use numax_crdt::{
+    Key, Kind, Origin, Range, RowError, Rows, RowsInOrder, VersionVector,
+    family::{HEAD, text},
+    rows::past,
+};
 use numax_store::{KvError, KvRead, Table, for_each_row};
 
 use super::{
     name::{self, NameBuffer},
-    notes::{Known, Notes},
+    notes::{Known, NOTES, Notes},
     scan::{engine_get, engine_scan},
     shared::row_error,
     sum,
@@ -75,6 +79,50 @@ impl StateView {
             return Err(KvError::Corrupt { detail }.into());
         }
         Ok(())
+    }
+
+    /// Like [`verify`](Self::verify) for all tables, but passes each text as a fold would leave it, and a checksum that matches.
+    /// A copy of these rows has the same values, and none of the characters that were deleted from plain documents.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn copy_folded<E: From<KvError>>(
+        &self,
+        mut visit: impl FnMut((Table, Bytes, Bytes)) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let mut notes = self.notes.clone();
+        // The key of the head of the last text that was folded. The keys of its other rows start with it.
+        let mut folded_head = None::<Bytes>;
+        self.verify(&Table::ALL, |(table, key, value)| {
+            if table == Table::Meta && key == NOTES {
+                return Ok(());
+            }
+            if table != Table::Rows {
+                return visit((table, key, value));
+            }
+            for (sub, row) in self.folded_text(&key).into_iter().flatten() {
+                let name = Bytes::from([&key[..], &sub[..]].concat());
+                notes.sum = notes.sum.wrapping_add(sum::of_key(&name, &row));
+                folded_head = Some(key.clone());
+                visit((table, name, row))?;
+            }
+            if folded_head.as_ref().is_some_and(|head| key.starts_with(head)) {
+                notes.sum = notes.sum.wrapping_sub(sum::of_key(&key, &value));
+                return Ok(());
+            }
+            visit((table, key, value))
+        })?;
+        visit((Table::Meta, Bytes::from_static(NOTES), notes.encode()))
+    }
+
+    /// The folded rows of the text whose head has this key. A damaged text is left as it is, so that it does not prevent a backup.
+    fn folded_text(&self, row: &[u8]) -> Option<Vec<(Bytes, Bytes)>> {
+        if row.first() != Some(&Kind::Doc.number()) {
+            return None;
+        }
+        let name = [&[Table::Rows as u8], row].concat();
+        let (kind, key, _) = name::parse(&name).filter(|(_, _, sub)| *sub == HEAD)?;
+        text::folded_rows(&self.value(kind, &key)).ok()?
     }
 
     /// Like [`verify`](Self::verify) for [`Table::Rows`], but passes each row's family, key and subkey.

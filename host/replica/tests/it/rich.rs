@@ -254,14 +254,12 @@ fn a_full_document_refuses_insertions_but_merges_and_shrinks() {
         matches!(node.draft().text_json(&doc()), Err(DraftError::Unavailable(why)) if why.contains("memory"))
     );
 
-    // A module at its storage quota can free the space.
-    for _ in 0..5 {
-        node.commit(|draft| {
-            draft.set_full(true);
-            draft.text_clear(&doc()).unwrap();
-            assert!(matches!(draft.text_apply_update(&doc(), &more), Err(DraftError::Full)));
-        });
-    }
+    // A module at its storage quota can free all the space in one turn.
+    node.commit(|draft| {
+        draft.set_full(true);
+        draft.text_clear(&doc()).unwrap();
+        assert!(matches!(draft.text_apply_update(&doc(), &more), Err(DraftError::Full)));
+    });
     assert!(stored(&node) < 10_000, "{}", stored(&node));
     apply(&mut node, &more);
     assert!(content(&node) == json!({"map": {"more": image()}}));

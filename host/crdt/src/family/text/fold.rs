@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::{FOLD_BYTES, HEAD, Head, gather, store};
+use super::{FOLD_BYTES, HEAD, Head, PART, gather, part_key, store};
 use crate::{
     Key,
     folds::Fold,
@@ -49,6 +49,25 @@ impl Fold {
         }
         Ok(Head { next: head.next, update_bytes, ..store(rows, folded, &self.state)? })
     }
+}
+
+/// The subkeys and values of all rows that a text would have after a fold. They hold no deleted characters. Returns `None` if the
+/// text is folded already.
+///
+/// # Errors
+/// See [`read`](super::read).
+pub fn folded_rows(rows: &dyn Rows) -> Result<Option<Vec<(Bytes, Bytes)>>, ApplyError> {
+    let Some(head) = Head::read(rows)?.filter(|head| head.first < head.next) else { return Ok(None) };
+    let state = gather(rows, head, head.first)?.union()?.store();
+    let mut folded = Vec::new();
+    let mut parts = 0;
+    for part in state.chunks(PART) {
+        folded.push((Bytes::copy_from_slice(&part_key(parts)), Bytes::copy_from_slice(part)));
+        parts += 1;
+    }
+    let head = Head { first: head.next, parts, state_bytes: state.len() as u64, update_bytes: 0, ..head };
+    folded.insert(0, (Bytes::from_static(HEAD), head.encode()));
+    Ok(Some(folded))
 }
 
 /// Bytes that an update makes due for a fold, after so many of other texts; mostly none. A text that was as due before has been left to

@@ -27,7 +27,7 @@ use crate::{
     rows::{ApplyError, RowError, Rows, RowsMut, damaged},
     text::State,
 };
-pub use fold::due;
+pub use fold::{due, folded_rows};
 pub use union::Union;
 
 const KIND: Kind = Kind::Doc;
