@@ -55,9 +55,10 @@ fn only_objects_that_an_abandoned_mark_lists_are_removed() {
 }
 
 #[test]
-fn pruning_keeps_objects_that_the_manifest_does_not_list() {
+fn pruning_needs_no_bulk_delete_and_keeps_objects_that_the_manifest_does_not_list() {
     let Some(server) = S3Server::start() else { return };
-    let (folder, url) = (with_datastore(), server.url(""));
+    let folder = with_datastore();
+    let url = behind_relay(&server, "", Arc::default());
     let pruned = server.objects().join(create(folder.path(), &url));
     put(&pruned, &["notes.txt"]);
     let line = format!(
@@ -69,7 +70,8 @@ fn pruning_keeps_objects_that_the_manifest_does_not_list() {
     assert_eq!(tree(&pruned).len(), 1);
 }
 
-/// Forwards a connection, but responds with 503 to a request whose method is the last one in `refusals`.
+/// Forwards a connection, but responds with 503 to a request whose method is the last one in `refusals`. Like Google Cloud Storage,
+/// it cannot delete several objects in one request.
 fn relay(mut client: TcpStream, server: &str, refusals: &Mutex<Vec<&str>>) -> io::Result<()> {
     let mut server = TcpStream::connect(server)?;
     let (mut from, mut to) = (server.try_clone()?, client.try_clone()?);
@@ -80,6 +82,11 @@ fn relay(mut client: TcpStream, server: &str, refusals: &Mutex<Vec<&str>>) -> io
         if refusals.lock().unwrap().pop_if(|method| bytes.starts_with(method.as_bytes())).is_some() {
             client.write_all(b"HTTP/1.1 503 Slow Down\r\ncontent-length: 0\r\nconnection: close\r\n\r\n")?;
             io::copy(&mut client, &mut io::sink())?;
+        } else if bytes.starts_with(b"POST /") && String::from_utf8_lossy(bytes).contains("?delete") {
+            client.write_all(
+                b"HTTP/1.1 400 Not Implemented\r\ncontent-length: 0\r\nconnection: close\r\n\r\n",
+            )?;
+            io::copy(&mut client, &mut io::sink())?;
         } else {
             server.write_all(bytes)?;
         }
@@ -87,21 +94,27 @@ fn relay(mut client: TcpStream, server: &str, refusals: &Mutex<Vec<&str>>) -> io
     server.shutdown(Shutdown::Both)
 }
 
-#[test]
-fn an_upload_outlasts_many_refusals_in_a_row() {
-    let Some(server) = S3Server::start() else { return };
+/// The URL of a prefix on the server, through a [`relay`].
+fn behind_relay(server: &S3Server, prefix: &str, refusals: Arc<Mutex<Vec<&'static str>>>) -> String {
     let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = server.endpoint().replace("http://", "");
-    let url = server.url("busy").replace(&address, &proxy.local_addr().unwrap().to_string());
-    // First the writes are refused, then the listing that verifies them.
-    let refusals = Arc::new(Mutex::new([vec!["GET /"; 5], vec!["PUT /"; 11]].concat()));
-    let shared = refusals.clone();
+    let url = server.url(prefix).replace(&address, &proxy.local_addr().unwrap().to_string());
     thread::spawn(move || {
         for client in proxy.incoming().flatten() {
-            let (address, refusals) = (address.clone(), shared.clone());
+            let address = address.clone();
+            let refusals = refusals.clone();
             thread::spawn(move || relay(client, &address, &refusals));
         }
     });
+    url
+}
+
+#[test]
+fn an_upload_outlasts_many_refusals_in_a_row() {
+    let Some(server) = S3Server::start() else { return };
+    // First the writes are refused, then the listing that verifies them.
+    let refusals = Arc::new(Mutex::new([vec!["GET /"; 5], vec!["PUT /"; 11]].concat()));
+    let url = behind_relay(&server, "busy", refusals.clone());
     let id = create(with_datastore().path(), &url);
     assert!(refusals.lock().unwrap().is_empty());
     assert!(server.objects().join("busy").join(id).join("manifest.json").exists());

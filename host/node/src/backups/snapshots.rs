@@ -35,6 +35,8 @@ pub struct Snapshots {
     /// Serialises creating and pruning.
     writing: tokio::sync::Mutex<()>,
     stats: Mutex<SnapshotStats>,
+    /// Why the schedule's last run failed.
+    schedule_failure: Mutex<Option<Trouble>>,
     /// The background task: it checks the snapshots and runs the schedule.
     task: OnceLock<tokio::task::AbortHandle>,
 }
@@ -66,6 +68,7 @@ impl Snapshots {
             checked: Mutex::default(),
             writing: tokio::sync::Mutex::default(),
             stats: Mutex::default(),
+            schedule_failure: Mutex::default(),
             task: OnceLock::new(),
         });
         let (background, interval) = (this.clone(), config.snapshot_interval.value);
@@ -155,7 +158,7 @@ impl Snapshots {
             next: "let the node catch up, or restore that snapshot; delete it if those writes are not wanted"
                 .to_owned(),
         });
-        lost.into_iter().chain(kept).collect()
+        lost.into_iter().chain(kept).chain(self.schedule_failure.lock().clone()).collect()
     }
 
     /// Checks the snapshots now, for an operator who asks. It gives up on a slow location, and while a snapshot is being written.
@@ -219,12 +222,26 @@ impl Snapshots {
             {
                 continue;
             }
-            if let Err(error) = self.create().await {
-                tracing::error!("cannot create the scheduled snapshot: {error}");
-            } else if let Err(error) = self.maintain(Some(self.keep())).await {
-                tracing::warn!("old snapshots cannot be removed: {error}");
-            }
+            let failure = self.create_and_prune().await.err();
+            *self.schedule_failure.lock() = failure;
         }
+    }
+
+    async fn create_and_prune(self: &Arc<Self>) -> Result<(), Trouble> {
+        self.create().await.map_err(|error| {
+            tracing::error!("cannot create the scheduled snapshot: {error}");
+            Trouble {
+                what: format!("its last scheduled snapshot failed: {error}"),
+                next: "fix the cause; the node tries again at the next interval".to_owned(),
+            }
+        })?;
+        self.maintain(Some(self.keep())).await.map_err(|error| {
+            tracing::warn!("old snapshots cannot be removed: {error}");
+            Trouble {
+                what: format!("it cannot prune its old snapshots: {error}"),
+                next: "fix the cause; until then, old snapshots keep deleted data and take space".to_owned(),
+            }
+        })
     }
 
     async fn write(&self, engine: Option<Engine>) -> Result<Snapshot, NodeError> {

@@ -15,11 +15,16 @@ use object_store::{
 };
 use tokio::runtime::{Handle, Runtime};
 
-use super::{refusal::Refusals, settings};
+use super::{
+    refusal::{Refusals, was_interrupted},
+    settings,
+};
 use crate::{ARCHIVES, AwsVariables, SnapshotError, error::damaged, location::BucketUrl};
 
 /// Threads that carry requests; what waits and hashes is the callers' threads.
 const WORKERS: usize = 2;
+/// How often a piece of a snapshot is sent or fetched if its connection breaks.
+const TRANSFER_ATTEMPTS: usize = 3;
 
 /// A bucket on its server. Names are keys below the prefix.
 pub(crate) struct Client {
@@ -110,6 +115,25 @@ impl Client {
         })
     }
 
+    /// Runs a request that moves a piece of a snapshot. The library stops retrying a fixed time after the first attempt began, and on
+    /// a slow link one attempt can take longer than that. So a request whose connection broke is signed and started again here.
+    fn transfer<T>(
+        &self,
+        what: &str,
+        name: &str,
+        request: impl AsyncFn() -> object_store::Result<T>,
+    ) -> Result<T, SnapshotError> {
+        self.run(what, name, async {
+            for _ in 1..TRANSFER_ATTEMPTS {
+                match request().await {
+                    Err(error) if was_interrupted(&error) => {}
+                    result => return result,
+                }
+            }
+            request().await
+        })
+    }
+
     /// All objects, or those of one id, by key. Log archives are left out, because they have thousands of objects for each day.
     pub(crate) fn list(&self, id: Option<&str>, retry: Retry) -> Result<Vec<Object>, SnapshotError> {
         let store = match retry {
@@ -168,11 +192,15 @@ impl Client {
         let key = self.key(name);
         let options =
             GetOptions { range: Some(GetRange::Bounded(offset..offset + bytes)), ..GetOptions::default() };
-        self.run("reading", name, async { self.works.get_opts(&key, options).await?.bytes().await })
+        self.transfer("reading", name, async || {
+            self.works.get_opts(&key, options.clone()).await?.bytes().await
+        })
     }
 
     pub(crate) fn put(&self, name: &str, bytes: impl Into<PutPayload>) -> Result<(), SnapshotError> {
-        self.run("writing", name, self.works.put(&self.key(name), bytes.into())).map(drop)
+        let key = self.key(name);
+        let payload: PutPayload = bytes.into();
+        self.transfer("writing", name, async || self.works.put(&key, payload.clone()).await).map(drop)
     }
 
     /// Like [`put`](Self::put), but gives up after seconds, for a caller that tries again by itself.
@@ -208,7 +236,11 @@ impl Client {
         index: usize,
         bytes: Vec<u8>,
     ) -> Result<PartId, SnapshotError> {
-        self.run("writing", name, self.works.put_part(&self.key(name), upload, index, bytes.into()))
+        let key = self.key(name);
+        let payload = PutPayload::from(bytes);
+        self.transfer("writing", name, async || {
+            self.works.put_part(&key, upload, index, payload.clone()).await
+        })
     }
 
     /// Makes an object of all its parts. That the server does not know the upload is no error: an answer may have been

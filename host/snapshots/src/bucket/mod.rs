@@ -9,7 +9,7 @@
 //! their way, `<id>/upload.json` lists them, whose they are and which uploads in parts are open, so that the next upload removes
 //! what an interrupted one left ([`leftover`]).
 //!
-//! What is where: `client` has requests and the threads that carry them, `settings` how a server is reached, `refusal` what
+//! What is where: `client` has requests and the threads that carry them, `settings` and `timeouts` how a server is reached, `refusal` what
 //! its refusals mean for an operator; `upload` and [`leftover`] write, `source` reads.
 
 mod client;
@@ -18,6 +18,7 @@ mod objects;
 mod refusal;
 mod settings;
 mod source;
+mod timeouts;
 mod upload;
 
 use parking_lot::Mutex;

@@ -105,6 +105,13 @@ fn chain(error: &(dyn Error + 'static)) -> Vec<String> {
     causes(error).map(ToString::to_string).collect()
 }
 
+/// Whether a request failed because its connection broke or stalled.
+pub(super) fn was_interrupted(error: &object_store::Error) -> bool {
+    causes(error).find_map(|error| error.downcast_ref::<HttpError>()).is_some_and(|http| {
+        matches!(http.kind(), HttpErrorKind::Timeout | HttpErrorKind::Request | HttpErrorKind::Interrupted)
+    })
+}
+
 /// Why no connection came about, or why it ended.
 fn unreachable(error: &(dyn Error + 'static)) -> Option<String> {
     let http = causes(error).find_map(|error| error.downcast_ref::<HttpError>())?;

@@ -7,7 +7,10 @@ use object_store::{
     aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey},
 };
 
-use super::refusal::{KeySource, Refusals};
+use super::{
+    refusal::{KeySource, Refusals},
+    timeouts::Timeouts,
+};
 use crate::{
     AwsVariables, SnapshotError,
     location::{self, BucketUrl},
@@ -15,8 +18,8 @@ use crate::{
 
 /// A server that nobody hears is given up after this.
 const CONNECT: Duration = Duration::from_secs(5);
-/// One request, from its beginning to the last byte of the answer: a part of 8 MiB at 70 kB a second.
-const REQUEST: Duration = Duration::from_secs(120);
+/// How long a server may be silent in a request.
+const SILENCE: Duration = Duration::from_secs(120);
 /// How long a query is retried. A mistyped endpoint should be reported while the user is still looking.
 const QUERY_RETRY: Duration = Duration::from_secs(3);
 /// How long each request of a transfer is retried. Retries reuse the signature, so this must stay below five minutes.
@@ -46,8 +49,9 @@ pub(super) fn open(url: &BucketUrl, variables: &AwsVariables) -> Result<Opened, 
             return Err(setting(other, format!("it is not set, and {set} is")));
         }
     }
-    let mut client = ClientOptions::new().with_connect_timeout(CONNECT).with_timeout(REQUEST);
-    let mut builder = AmazonS3Builder::new();
+    let mut client = ClientOptions::new().with_connect_timeout(CONNECT).with_timeout_disabled();
+    // Google Cloud Storage and others cannot delete several objects in one request, and a snapshot has few objects.
+    let mut builder = AmazonS3Builder::new().with_disable_bulk_delete(true);
     let mut secrets = Vec::new();
     for (name, value) in variables.iter().filter(|(_, value)| !value.is_empty()) {
         let Ok(key) = name.to_ascii_lowercase().parse::<AmazonS3ConfigKey>() else { continue };
@@ -102,7 +106,10 @@ pub(super) fn open(url: &BucketUrl, variables: &AwsVariables) -> Result<Opened, 
         keys: keys(variables),
         secrets,
     };
-    let builder = builder.with_bucket_name(&url.bucket).with_client_options(client);
+    let builder = builder
+        .with_bucket_name(&url.bucket)
+        .with_client_options(client)
+        .with_http_connector(Timeouts { silence: SILENCE });
     let build = |retry_timeout: Duration| {
         // The pauses are random and can all be short, so only the time may end the retries, not their number.
         let backoff = BackoffConfig { max_backoff: retry_timeout / 12, ..BackoffConfig::default() };
