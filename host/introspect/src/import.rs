@@ -13,7 +13,11 @@ pub struct ImportOptions {
     pub dry_run: bool,
     /// The number that error messages give to the first line, for a file that is sent in parts. The default is 1.
     pub first_line: Option<u32>,
-    /// Takes strings as JSON defines them. Otherwise a backslash in a string starts an escape.
+    /// In a line without the field `escaped`, a backslash starts an escape. Exports of 0.2.2 and earlier need it. Without this or
+    /// `plain_strings`, a line that can be read in both ways is refused.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub escaped: bool,
+    /// In a line without the field `escaped`, strings are taken as JSON defines them.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub plain_strings: bool,
     /// Writes nothing, and returns the outcome of each line. An invalid line does not fail the request.

@@ -17,10 +17,14 @@ pub struct KeyQuery {
     pub cursor: Option<String>,
     /// The page size, from 1 to 1000. The default is 1000.
     pub limit: Option<usize>,
-    /// Includes the values. A page then ends after about 4 MiB, and a file has one entry for each piece of its content.
+    /// Includes the values. A page then ends after about 4 MiB, and a file has one entry for each piece of its content. All pages
+    /// show the same moment. A page fails with 409 if it is requested more than ten minutes after the previous one.
     // Omitted when false, because older nodes reject the parameter.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub values: bool,
+    /// Without `family`: also lists the node-local keys, after the others.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub local: bool,
     /// Lists the keys as they were at this time: RFC 3339, or a form such as `10m ago`. Later pages keep the time of the first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub at: Option<String>,
@@ -54,6 +58,9 @@ pub struct KeyFacts {
     /// In a page of keys, for a document whose value is a string: the document as a Yjs update, in base64.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub update: Option<String>,
+    /// In a page with values: true if the key or the value has an escape. An import needs it to tell escapes from plain backslashes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub escaped: Option<bool>,
 }
 
 /// Selects what to read under a key.

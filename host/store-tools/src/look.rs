@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 
 use crate::{
     DatastoreError,
-    escape::{escape, unescape},
+    escape::{escape, has_backslash, unescape},
     extended::Extended,
     inspect::inspect,
     names::time,
@@ -111,7 +111,8 @@ impl Family {
 pub fn keys(store: &Store, query: &KeyQuery) -> Result<KeyPage, DatastoreError> {
     let prefix =
         unescape(&query.prefix).map_err(|error| DatastoreError::Usage(format!("PREFIX: {error}")))?;
-    let mut families = Family::listed(query.family.as_deref())?;
+    let family = query.family.as_deref();
+    let mut families = if query.local { Family::searched(family)? } else { Family::listed(family)? };
     let (mut after, mut file) = (None, None);
     if let Some(cursor) = query.cursor.as_deref().filter(|cursor| !cursor.is_empty()) {
         let (name, last) = cursor.split_once(' ').ok_or_else(DatastoreError::invalid_cursor)?;
@@ -127,7 +128,6 @@ pub fn keys(store: &Store, query: &KeyQuery) -> Result<KeyPage, DatastoreError> 
         after = Some(last);
     }
     let mut page = Page { keys: Vec::new(), bytes: 0, limit: query.limit.unwrap_or(LIMIT).clamp(1, LIMIT) };
-    let mut is_resumed = file.is_some();
     for family in families {
         loop {
             while let Some(pieces) = &mut file
@@ -138,10 +138,6 @@ pub fn keys(store: &Store, query: &KeyQuery) -> Result<KeyPage, DatastoreError> 
                 }
                 let piece = pieces.next(store)?;
                 page.push(family, pieces.key(), Some(piece), None);
-            }
-            // The caller may have kept old rows for the rest of that file. Later keys are read from new ones.
-            if std::mem::take(&mut is_resumed) {
-                page.limit = page.keys.len();
             }
             let Some(key) = family.next_key(store, &prefix, after.as_ref())? else { break };
             if family.has(store, &key)? {
@@ -167,12 +163,6 @@ pub fn keys(store: &Store, query: &KeyQuery) -> Result<KeyPage, DatastoreError> 
     Ok(KeyPage { keys: page.keys, ..KeyPage::default() })
 }
 
-/// Whether a cursor points into a file. If the file is replaced, only the store that gave the cursor can continue it.
-#[must_use]
-pub fn is_within_file(cursor: &str) -> bool {
-    cursor.split_once(' ').is_some_and(|(family, _)| family.contains('@'))
-}
-
 /// A page of keys that is being filled.
 struct Page {
     keys: Vec<KeyFacts>,
@@ -188,12 +178,10 @@ impl Page {
     fn push(&mut self, family: Family, key: &Key, value: Option<Json>, update: Option<String>) {
         self.bytes += update.as_ref().map_or(0, String::len);
         self.bytes += value.as_ref().map_or(0, |value| value.to_string().len());
-        self.keys.push(KeyFacts {
-            family: family.name().to_owned(),
-            key: escape(key.as_bytes()),
-            value,
-            update,
-        });
+        let key = escape(key.as_bytes());
+        let has_escape = value.as_ref().is_some_and(|value| has_backslash(family.name(), &key, value));
+        let escaped = has_escape.then_some(true);
+        self.keys.push(KeyFacts { family: family.name().to_owned(), key, value, update, escaped });
     }
 
     /// `position` says where the next page continues within the last key, and is empty if that key is complete.

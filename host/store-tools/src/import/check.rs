@@ -55,6 +55,9 @@ impl<'a> Checker<'a> {
         } else if let Some(file) = self.open_file.take() {
             return Err(file.incomplete());
         }
+        if let NewValue::Document(document) = &target.value {
+            document.check_content().map_err(Problem::invalid)?;
+        }
         match &target.value {
             &NewValue::Counter(wanted) => {
                 let current = self.counters.get(key).copied().map_or_else(|| self.stored.counter(key), Ok)?;

@@ -9,7 +9,10 @@ const READ_MEMORY: usize = 256 << 20;
 /// The JSON of a document without content.
 pub(super) const EMPTY: &str = "{}";
 
-const CONTENT_DIFFERS: &str = "`content` differs from what `update` holds, and only `update` is imported; edit the document in an editor";
+const CONTENT_DIFFERS: &str = "`content` differs from what `update` holds, and only `update` can be imported; \
+                               take back the edit of `content`, and edit the document in an editor";
+const CONTENT_OF_PART: &str =
+    "`update` builds on other updates, so the line cannot set `content`; remove `content`";
 const MERGED: &str = "`update` is merged with other edits of the stored document; \
                       to replace the document, run `numax remove` first";
 
@@ -28,6 +31,23 @@ pub(super) struct Plan {
 }
 
 impl Document {
+    /// Refuses a `content` that the import would not store.
+    pub(super) fn check_content(&self) -> Result<(), String> {
+        // An export has a reason in parentheses for a document that it could not read.
+        let is_reason = |content: &&String| content.starts_with('(') && content.ends_with(')');
+        let Some(content) = self.content.as_ref().filter(|content| !is_reason(content)) else {
+            return Ok(());
+        };
+        let update = Update::decode(&self.update).map_err(|error| error.to_string())?;
+        if !update.is_complete() {
+            return Err(CONTENT_OF_PART.to_owned());
+        }
+        match read(&document(&update)) {
+            Some(held) if !is_same_json(content, &held) => Err(CONTENT_DIFFERS.to_owned()),
+            _ => Ok(()),
+        }
+    }
+
     /// Merging keeps the ids that editors know, so the content is replaced only if merging gives another result.
     pub(super) fn plan(&self, stored: &[u8]) -> Result<Plan, Error> {
         let (given, stored) = (Update::decode(&self.update)?, Update::decode(stored)?);
@@ -52,12 +72,16 @@ impl Document {
             Some(EMPTY) => LineOutcome::Added,
             _ => LineOutcome::Overwritten,
         };
-        let is_edited = self.content.as_ref().zip(result.as_ref()).is_some_and(|(said, is)| said != is);
-        let warning =
-            if is_edited { Some(CONTENT_DIFFERS) } else { (differs && !replaces).then_some(MERGED) };
+        let warning = (differs && !replaces).then_some(MERGED);
         let replacement = replaces.then(|| merged.replacement(&given, rand::random())).transpose()?;
         Ok(Plan { replacement: replacement.map(|update| update.encode()), outcome, warning })
     }
+}
+
+/// Spacing and the order of fields do not count. JSON that is too deep to parse must be the same text.
+fn is_same_json(one: &str, other: &str) -> bool {
+    let parse = |text: &str| serde_json::from_str::<serde_json::Value>(text).ok();
+    one == other || parse(one).is_some_and(|one| Some(one) == parse(other))
 }
 
 fn document(update: &Update) -> RichDocument {

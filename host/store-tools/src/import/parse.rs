@@ -122,19 +122,6 @@ pub(super) fn write(KeyWrite { family, key, value, update, escaped }: &KeyWrite)
     target(key, value)
 }
 
-/// Whether a string that can have escapes has a backslash.
-pub(super) fn has_backslash(KeyWrite { family, key, value, .. }: &KeyWrite) -> bool {
-    fn is_in(value: &Value) -> bool {
-        match value {
-            Value::String(text) => text.contains('\\'),
-            Value::Array(elements) => elements.iter().any(is_in),
-            Value::Object(fields) => fields.iter().any(|(name, value)| name.contains('\\') || is_in(value)),
-            _ => false,
-        }
-    }
-    key.contains('\\') || Kind::from_config_name(family) != Some(Kind::Doc) && is_in(value)
-}
-
 /// The id and the value. An element is a string, or an object as reads return it.
 fn list_element(element: &Value) -> Result<(Option<Position>, &Value), String> {
     let Some(value) = element.get("value") else { return Ok((None, element)) };

@@ -12,10 +12,10 @@ use super::lines::{self, Line};
 use super::parse::{self, NewValue, Target};
 use super::writer::Writer;
 use super::{ONE_WRITER, is_replicated};
-use crate::escape::escape;
+use crate::escape::{escape, has_backslash};
 
-const AMBIGUOUS: &str = "a backslash is read as an escape, as `numax export` writes it; \
-                         if the file has plain JSON strings, import it with --plain-strings";
+const AMBIGUOUS: &str = "the line is ambiguous, because its backslashes may be escapes; pass --escaped for an export of \
+                         numax 0.2.2 or earlier, or --plain-strings to store the strings as they are";
 
 const EXPIRED: &str = "`expires_ms` is in the past, so the line is skipped";
 
@@ -30,6 +30,9 @@ pub struct Import {
 impl Import {
     /// Splits the text into lines. They are checked when the import runs.
     pub fn parse(text: &[u8], options: ImportOptions) -> Result<Self, Problem> {
+        if options.escaped && options.plain_strings {
+            return Err(Problem::usage("`escaped` and `plain_strings` contradict each other; pass only one"));
+        }
         Ok(Self {
             lines: lines::split(text, options.first_line.unwrap_or(1).into())?,
             options,
@@ -114,12 +117,8 @@ fn check(
     let (mut result, mut targets) = (Imported::default(), Vec::new());
     for Line { number, write } in lines {
         let checked = write.map_err(Problem::invalid).and_then(|mut write| {
-            write.escaped = write.escaped.or(options.plain_strings.then_some(false));
-            let is_ambiguous = write.escaped.is_none() && parse::has_backslash(&write);
-            let target = checker.check(&write).map_err(|problem| with_hint(problem, &write))?;
-            if is_ambiguous {
-                result.warn(number, AMBIGUOUS);
-            }
+            write.escaped = Some(is_escaped(&write, options)?);
+            let target = checker.check(&write)?;
             if matches!(target.value, NewValue::Expired) {
                 result.warn(number, EXPIRED);
             }
@@ -154,14 +153,18 @@ fn preview(
     }
 }
 
-/// Names the flag for plain strings if only the escapes make a line invalid.
-fn with_hint(mut problem: Problem, write: &KeyWrite) -> Problem {
-    if parse::write(write).is_err()
-        && parse::write(&KeyWrite { escaped: Some(false), ..write.clone() }).is_ok()
-    {
-        problem.detail.push_str("; if the file has plain JSON strings, import it with --plain-strings");
+/// Whether the backslashes of a line start escapes. If neither the line nor the options say so, a line that no export could have
+/// written is taken as it was typed.
+fn is_escaped(write: &KeyWrite, options: ImportOptions) -> Result<bool, Problem> {
+    if let Some(escaped) = write.escaped {
+        return Ok(escaped);
     }
-    problem
+    if options.escaped || options.plain_strings {
+        return Ok(options.escaped);
+    }
+    let is_ambiguous = has_backslash(&write.family, &write.key, &write.value)
+        && parse::write(&KeyWrite { escaped: Some(true), ..write.clone() }).is_ok();
+    if is_ambiguous { Err(Problem::invalid(AMBIGUOUS)) } else { Ok(false) }
 }
 
 fn at(line: u64) -> impl Fn(Problem) -> Problem {

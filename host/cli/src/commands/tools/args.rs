@@ -139,7 +139,7 @@ pub(crate) struct ExportKeysArgs {
     /// Only this family: counters, pn-counters, registers, maps, sets, lists, docs, expiring, claims, blobs, local
     #[arg(long, value_name = "FAMILY")]
     pub family: Option<String>,
-    /// Write strings as JSON defines them, without the escapes \\ and \xNN; import the file with the same flag
+    /// Write strings as JSON defines them, without the escapes \\ and \xNN
     #[arg(long)]
     pub plain_strings: bool,
     /// Read the state at this time from a running node: RFC 3339, a Unix time, or a form such as "10m ago"
@@ -157,9 +157,12 @@ pub(crate) struct ImportArgs {
     /// List what would be added, overwritten and refused, but write nothing
     #[arg(long)]
     pub dry_run: bool,
-    /// Read strings as JSON defines them, without the escapes \\ and \xNN
+    /// Read strings as JSON defines them, even if they look like the escapes \\ and \xNN
     #[arg(long)]
     pub plain_strings: bool,
+    /// Read \\ and \xNN as escapes, for an export of numax 0.2.2 or earlier
+    #[arg(long, conflicts_with = "plain_strings")]
+    pub escaped: bool,
     #[command(flatten)]
     pub target: TargetArgs,
 }

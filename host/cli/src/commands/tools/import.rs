@@ -92,8 +92,12 @@ pub(crate) fn run(args: &ImportArgs) -> Result<(), Failure> {
     // Read first: the input may be an export of the same stopped datastore, which needs its lock.
     let mut input = Input::open(&args.file)?;
     let destination = Destination::open(&args.target)?;
-    let check =
-        ImportOptions { dry_run: true, plain_strings: args.plain_strings, ..ImportOptions::default() };
+    let check = ImportOptions {
+        dry_run: true,
+        escaped: args.escaped,
+        plain_strings: args.plain_strings,
+        ..ImportOptions::default()
+    };
     let result = match args.dry_run {
         true => preview(&destination, &mut input, check),
         false => import(&destination, &mut input, check),

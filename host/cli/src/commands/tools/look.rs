@@ -2,6 +2,7 @@
 
 use std::io::{self, BufWriter, Write};
 
+use numax_admin::ClientError;
 use numax_introspect::format::{escape_bidi, printable};
 use numax_introspect::{KeyFacts, KeyQuery, ValueQuery};
 use numax_store_tools::store::Store;
@@ -51,7 +52,9 @@ impl Source {
         loop {
             let page = match self {
                 Self::Node(node) if query.at.is_some() => ask(node, async |node| node.keys(&query).await)?,
-                Self::Node(node) => node.call(async |node| node.keys(&query).await)?,
+                Self::Node(node) => {
+                    node.block_on(async |node| node.keys(&query).await).map_err(page_failure)?
+                }
                 Self::Datastore(store) => look::keys(store, &query).map_err(failure)?,
             };
             if query.cursor.is_none() {
@@ -63,6 +66,15 @@ impl Source {
             }
             query.cursor = page.next;
         }
+    }
+}
+
+fn page_failure(error: ClientError) -> Failure {
+    match error {
+        ClientError::Problem(problem) if problem.detail.contains("unknown field `local`") => Failure::failed(
+            "that node runs an older numax, which cannot export one moment; upgrade it, or export from another node",
+        ),
+        error => crate::target::failure(error),
     }
 }
 
@@ -127,29 +139,24 @@ pub(crate) fn keys(args: &KeysArgs) -> Result<(), Failure> {
 pub(crate) fn export(args: &ExportKeysArgs) -> Result<(), Failure> {
     let (source, mut out) =
         (Source::open(&args.look, args.at.as_deref())?, BufWriter::new(io::stdout().lock()));
+    let query = KeyQuery {
+        prefix: args.prefix.clone(),
+        family: args.family.clone(),
+        values: true,
+        // Node-local values have no past.
+        local: args.family.is_none() && args.at.is_none(),
+        at: args.at.clone(),
+        ..KeyQuery::default()
+    };
     let mut binary = 0;
-    // A query without a family covers only the replicated families. Node-local values have no past.
-    let local = (args.family.is_none() && args.at.is_none()).then(|| Some(look::LOCAL.to_owned()));
-    for family in [args.family.clone()].into_iter().chain(local) {
-        let (prefix, at) = (args.prefix.clone(), args.at.clone());
-        let query = KeyQuery { prefix, family, values: true, at, ..KeyQuery::default() };
-        source.write_keys(query, |found| {
-            if !look::is_app_data(found.key.as_bytes()) {
-                return Ok(());
-            }
-            let line = match args.plain_strings.then(|| super::plain::line(found)) {
-                None => json!(found),
-                Some(Some(plain)) => json!(plain),
-                Some(None) => {
-                    binary += 1;
-                    let mut line = json!(found);
-                    line["escaped"] = true.into();
-                    line
-                }
-            };
-            writeln!(out, "{line}")
-        })?;
-    }
+    source.write_keys(query, |found| {
+        if !look::is_app_data(found.key.as_bytes()) {
+            return Ok(());
+        }
+        let plain = args.plain_strings.then(|| super::plain::line(found));
+        binary += usize::from(matches!(plain, Some(None)));
+        writeln!(out, "{}", json!(plain.flatten().as_ref().unwrap_or(found)))
+    })?;
     if binary > 0 {
         eprintln!(
             "warning: lines with bytes that are not UTF-8 keep their escapes, and have \"escaped\":true ({binary} in all)"

@@ -2,7 +2,7 @@
 
 use numax_crdt::Kind;
 use numax_introspect::KeyFacts;
-use numax_store_tools::escape::unescape;
+use numax_store_tools::escape::{has_backslash, unescape};
 use serde_json::Value;
 
 /// Returns `None` if the key or a string of the value is not UTF-8, which JSON cannot hold.
@@ -12,12 +12,11 @@ pub(super) fn line(found: &KeyFacts) -> Option<KeyFacts> {
         Some(value) if Kind::from_config_name(&found.family) != Some(Kind::Doc) => Some(strings(value)?),
         other => other.clone(),
     };
-    Some(KeyFacts {
-        family: found.family.clone(),
-        key: string(&found.key)?,
-        value,
-        update: found.update.clone(),
-    })
+    let key = string(&found.key)?;
+    // Without the field, an import could not tell such a line from one of an older export.
+    let needs_field = value.as_ref().is_some_and(|value| has_backslash(&found.family, &key, value));
+    let escaped = needs_field.then_some(false);
+    Some(KeyFacts { family: found.family.clone(), key, value, update: found.update.clone(), escaped })
 }
 
 fn strings(value: &Value) -> Option<Value> {

@@ -52,7 +52,11 @@ fn a_deleted_or_edited_document_comes_back() {
             site.numax(&format!("remove {key} --data d")).expect(0, &[]);
         }
     }
-    import(&site, backup.replace("Quarterly", "Annual"), "").expect(0, &["line 2: `content` differs"]);
+    let before = export(&site, "");
+    for flags in ["", "--dry-run"] {
+        import(&site, backup.replace("Quarterly", "Annual"), flags).expect(1, &["line 2: `content` differs"]);
+    }
+    assert_eq!(export(&site, ""), before);
 }
 
 #[test]
@@ -145,18 +149,42 @@ fn plain_strings_are_stored_as_json_defines_them() {
     .concat();
     assert_eq!(import(&site, &plain, "--plain-strings").expect(0, &[]).err, "");
     assert_eq!(value(&site, "l"), r#"{"path":"C:\\\\tmp"}\x0a\\x41"#);
-    assert_eq!(export(&site, "--plain-strings"), plain);
-    for flags in ["--dry-run", ""] {
-        import(&site, &plain, flags)
-            .expect(0, &["line 1, line 2, line 3, line 4: a backslash", "--plain-strings"]);
-    }
-    import(&site, line("local", "l", json!(r"C:\tmp")), "").expect(1, &["line 1:", "--plain-strings"]);
     assert_eq!(import(&site, line("docs", "text", json!(text)), "").expect(0, &[]).err, "");
+    import(&site, line("registers", "binary", json!(r"\xff\\")), "--escaped").expect(0, &[]);
+    assert_eq!(value(&site, "binary"), r"\xff\\");
 
-    import(&site, line("registers", "binary", json!(r"\xff\\")), "").expect(0, &[]);
-    let marked = site.numax("export binary --plain-strings --data d").expect(0, &["not UTF-8"]).out;
-    import(&site, marked.replace("binary", "copy"), "--plain-strings").expect(0, &[]);
-    assert_eq!(value(&site, "copy"), r"\xff\\");
+    // An export states the form of its lines, so no flag changes what it means.
+    let escaped = export(&site, "");
+    let unescaped = site.numax("export --plain-strings --data d").expect(0, &["not UTF-8"]).out;
+    assert!(unescaped.contains(&json!(text).to_string()), "{unescaped}");
+    for file in [&escaped, &unescaped] {
+        for flags in ["", "--escaped", "--plain-strings"] {
+            assert_eq!(import(&site, file, flags).expect(0, &[]).err, "");
+            assert_eq!(export(&site, ""), escaped, "{flags}");
+        }
+    }
+}
+
+#[test]
+fn a_line_with_backslashes_is_stored_as_typed_or_refused_as_ambiguous() {
+    let site = Site::new();
+    let node = site.serve("d", "");
+    let path = r"\\files\x64";
+    for ambiguous in [
+        line("registers", "k", json!(path)),
+        line("registers", path, json!("v")),
+        line("maps", "k", json!({ path: "v" })),
+        line("lists", "k", json!([path])),
+    ] {
+        import(&site, &ambiguous, "").expect(1, &["line 1:", "ambiguous", "--escaped", "--plain-strings"]);
+        node.call("POST import", &ambiguous).problem(422, "ambiguous");
+    }
+    assert_eq!(export(&site, ""), "");
+    // No export has such an escape.
+    import(&site, line("registers", "typed", json!(r"C:\tmp")), "").expect(0, &[]);
+    assert_eq!(value(&site, "typed --plain-strings"), r"C:\tmp");
+    import(&site, line("registers", "older", json!(r"C:\\tmp\x0a")), "--escaped").expect(0, &[]);
+    assert_eq!(value(&site, "older --plain-strings"), "C:\\tmp\n");
 }
 
 #[test]

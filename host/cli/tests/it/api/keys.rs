@@ -8,6 +8,13 @@ fn line(family: &str, key: &str, value: Value) -> String {
     format!("{}\n", json!({ "family": family, "key": key, "value": value }))
 }
 
+/// The same line as an export writes it if it has escapes.
+fn escaped(line: String) -> String {
+    let mut line: Value = serde_json::from_str(&line).unwrap();
+    line["escaped"] = true.into();
+    format!("{line}\n")
+}
+
 /// List elements that are written without an id get one.
 fn without_ids(mut value: Value) -> Value {
     for element in value.as_array_mut().into_iter().flatten().filter(|element| element.is_object()) {
@@ -97,10 +104,10 @@ fn an_import_is_checked_whole_and_equals_its_export() {
     // The register fills the first request, and the set needs more than one batch.
     let lines = [
         line("counters", "visits", json!(7)),
-        line("registers", "raw\\xff", json!("x".repeat(1 << 20))),
+        escaped(line("registers", "raw\\xff", json!("x".repeat(1 << 20)))),
         line("maps", "__nx/kv/default/", json!({ "key": "12345678value" })),
         line("sets", "large", (0..10_500).map(|n| format!("{n:05}")).collect()),
-        line("local", "session", json!("\\x00")),
+        escaped(line("local", "session", json!("\\x00"))),
     ];
     let export = || site.numax("export --data d").expect(0, &[]).out;
     let import = |text: String| {
@@ -152,4 +159,34 @@ fn a_large_import_commits_between_collections() {
     let lines = ["a", "b", "c"].map(|key| line("sets", key, (0..3500).map(|n| n.to_string()).collect()));
     node.call("POST import", lines.concat()).expect(200, "");
     assert_eq!(commits() - before, 3);
+}
+
+#[test]
+fn all_pages_of_an_export_show_one_moment() {
+    let site = Site::new();
+    let node = site.serve("d", "");
+    let accounts = [("registers", "a"), ("registers", "z"), ("local", "sum")];
+    let write = |value: &str| {
+        let lines = accounts.map(|(family, key)| line(family, key, json!(value)));
+        node.call("POST import", lines.concat()).expect(200, "");
+    };
+    let page = |cursor: &str| {
+        node.call(
+            &format!("GET keys?values=true&local=true&limit=1&cursor={}", cursor.replace(' ', "%20")),
+            "",
+        )
+    };
+    write("before");
+    let mut cursor = String::new();
+    for (_, key) in accounts {
+        let found = page(&cursor).expect(200, "").json();
+        assert_eq!(found["keys"][0]["key"], key);
+        assert_eq!(found["keys"][0]["value"], "before");
+        write("after");
+        if let Some(next) = found["next"].as_str() {
+            next.clone_into(&mut cursor);
+        }
+    }
+    // The last page has closed the view, and no other moment takes its place.
+    page(&cursor).problem(409, "export again");
 }
