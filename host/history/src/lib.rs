@@ -7,7 +7,7 @@
 //! - [`Timeline`] joins a datastore's log with the bases of its [`Source`]s. It reads beside the running node.
 //! - [`Timeline::state_at`] gives a [`Past`], and [`Timeline::changes`] lists what happened to a key.
 //! - [`archive`] keeps snapshots and the log for a longer period.
-//! - [`parse_time`] reads the times that users give.
+//! - [`parse_time`] and [`parse_zoned_time`] read the times that users give.
 
 #![forbid(unsafe_code)]
 
@@ -33,5 +33,5 @@ pub use past::Past;
 pub use scope::Scope;
 pub use snapshots::{NodeSnapshots, open_snapshot};
 pub use source::{Archived, Base, Source};
-pub use time::{Time, parse_time};
+pub use time::{Time, parse_time, parse_zoned_time};
 pub use timeline::Timeline;

@@ -63,6 +63,24 @@ pub fn parse_time(text: &str, now_ms: u64) -> Result<Time, String> {
     }
 }
 
+/// Like [`parse_time`], but refuses a time without a zone, and returns Unix milliseconds. A command that changes data must use it,
+/// because a wrong guess of the zone would change hours of other writes.
+///
+/// # Errors
+/// What is wrong with the text, and what to write instead.
+pub fn parse_zoned_time(text: &str, now_ms: u64) -> Result<u64, String> {
+    let Time { ms, note } = parse_time(text, now_ms)?;
+    if note.is_none() {
+        return Ok(ms);
+    }
+    let utc = time(ms).replace(".000Z", "Z");
+    let with_offset = utc.replace('Z', "+01:00");
+    Err(format!(
+        "{:?} has no time zone; write {utc} for UTC, or add the offset of your zone, as in {with_offset}",
+        text.trim()
+    ))
+}
+
 /// Parses a Unix time. The number of digits gives the unit. Other lengths need `@`, because `20260301` is more likely a date.
 fn unix_ms(text: &str) -> Option<u64> {
     let number = text.strip_prefix('@').unwrap_or(text);
@@ -261,6 +279,19 @@ mod tests {
             let parsed = parse_time(text, NOW).unwrap();
             assert_eq!(parsed.ms, ms, "{text}");
             assert!(parsed.note.unwrap().contains("UTC"), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_time_without_a_zone_is_refused_where_a_zone_is_required() {
+        for text in ["2023-11-14T22:13:20.123", "2023-11-14", "20231114T221320", "Tue Nov 14 22:13:20 2023"] {
+            assert!(parse_zoned_time(text, NOW).unwrap_err().contains("has no time zone"), "{text}");
+        }
+        let error = parse_zoned_time("2023-11-14 22:13", NOW).unwrap_err();
+        assert!(error.contains("write 2023-11-14T22:13:00Z for UTC"), "{error}");
+        for text in ["2023-11-14T23:13:20.123+01:00", "20231114T221320.123Z-1a2b3c4d", "now", "1700000000123"]
+        {
+            assert_eq!(parse_zoned_time(text, NOW), Ok(NOW), "{text}");
         }
     }
 

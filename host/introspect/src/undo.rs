@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UndoRequest {
-    /// The first moment of the period: RFC 3339, or a form such as `10m ago`.
+    /// The first moment of the period: RFC 3339, or a form such as `10m ago`. A time without a zone is refused.
     pub from: String,
     /// The last moment of the period. The default is now.
     pub to: Option<String>,

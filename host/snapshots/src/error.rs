@@ -27,6 +27,26 @@ pub enum SnapshotError {
         /// What fits.
         found: String,
     },
+    /// No snapshot is clearly the latest.
+    #[error(
+        "`latest` is ambiguous in {folder}, because these snapshots have different writes; nothing was changed. \
+         Give the id of one instead:{choices}"
+    )]
+    NoLatest {
+        /// Where they are.
+        folder: String,
+        /// A line for each snapshot, with a line break before it.
+        choices: String,
+    },
+    /// The data that a restore would replace cannot be kept.
+    #[error(
+        "cannot keep a copy of the data that the restore would replace: {detail}; nothing was changed. Free some \
+         space, or restore into a new directory"
+    )]
+    CannotKeep {
+        /// Why not.
+        detail: String,
+    },
     /// There is one of that name already.
     #[error("{path} already exists; remove it, or choose another path")]
     Exists {

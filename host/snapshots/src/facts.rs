@@ -87,6 +87,15 @@ impl Facts {
         self.restores.iter().any(|restore| restore.intent != Intent::Latest && restore.done_ms >= ms)
     }
 
+    /// Whether a backup of `node` with this cluster id is that of a single node. Whoever restores it is then that node's successor, and
+    /// gets its node-local values. A lone member with a certificate does not count, because its backup may start the second member.
+    #[must_use]
+    pub fn is_single_node(&self, cluster: Option<&str>, node: &str) -> bool {
+        let is_lone_member = cluster.is_some() && !self.members.is_empty();
+        let is_alone = self.members.keys().all(|id| id == node);
+        is_alone && !is_lone_member && (!self.was_in_cluster || self.voters.len() == 1)
+    }
+
     /// Adds the revocations of `other`.
     pub fn add_revocations(&mut self, other: &Self) {
         for (authority, theirs) in &other.revocations {
@@ -177,10 +186,28 @@ impl Snapshot {
     /// # Errors
     /// A file is damaged, or the copy cannot be made.
     pub fn writes(&self, scratch: &Path, progress: Progress<'_>) -> Result<VersionVector, SnapshotError> {
-        match self.contents()? {
-            Some(contents) => Ok(contents.writes),
-            None => Ok(self.open_copy(scratch, progress)?.view()?.vector().clone()),
-        }
+        self.writes_and_facts(scratch, progress).map(|(writes, _)| writes)
+    }
+
+    /// Like [`writes`](Self::writes), with the facts of the cluster. They are inferred if the snapshot has none.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn writes_and_facts(
+        &self,
+        scratch: &Path,
+        progress: Progress<'_>,
+    ) -> Result<(VersionVector, Facts), SnapshotError> {
+        let (writes, facts) = match self.contents()? {
+            Some(contents) => (contents.writes, contents.cluster),
+            None => (self.open_copy(scratch, progress)?.view()?.vector().clone(), None),
+        };
+        let facts = facts.unwrap_or_else(|| self.inferred_facts(&writes));
+        Ok((writes, facts))
+    }
+
+    pub(crate) fn inferred_facts(&self, writes: &VersionVector) -> Facts {
+        Facts::inferred(self.manifest.cluster.as_deref(), &self.manifest.node, writes)
     }
 }
 

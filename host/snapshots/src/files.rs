@@ -278,6 +278,18 @@ pub(crate) fn walk(dir: &Path) -> Result<Vec<PathBuf>, SnapshotError> {
     Ok(files)
 }
 
+/// Makes everything below a private directory private too, so that it stays so when it is copied elsewhere. Engines create their
+/// files with the usual mode. Errors are ignored, because some file systems have no modes.
+pub(crate) fn make_private(dir: &Path) {
+    for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
+        let is_dir = entry.file_type().is_ok_and(|kind| kind.is_dir());
+        let _ = numax_os::owner::set_mode(&entry.path(), if is_dir { 0o700 } else { 0o600 });
+        if is_dir {
+            make_private(&entry.path());
+        }
+    }
+}
+
 /// Syncs all files below a directory, and all names.
 pub(crate) fn sync_all(dir: &Path) -> Result<(), SnapshotError> {
     let files = walk(dir)?;

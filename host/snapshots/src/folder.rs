@@ -23,31 +23,22 @@ const REMOVING: &str = "manifest.removing.json";
 #[derive(Debug, Clone)]
 pub(crate) struct Folder {
     path: PathBuf,
-    /// The folder that the operator named: `path`, or one above it.
-    root: PathBuf,
 }
 
 impl Folder {
     pub(crate) fn new(path: impl Into<PathBuf>) -> Self {
-        let path = path.into();
-        Self { root: path.clone(), path }
+        Self { path: path.into() }
     }
 
-    /// Creates `dir`, which is this folder or one above it, so that it survives a power cut.
-    ///
-    /// A new root is private, like the datastore whose rows it gets. Folders below it have the usual mode, so the root alone
-    /// decides who reads the backups.
-    pub(crate) fn create(&self, dir: &Path) -> Result<(), SnapshotError> {
+    /// Creates `dir` and the folders above it, so that they survive a power cut. A new folder is private, like
+    /// the datastore whose rows it gets.
+    pub(crate) fn create(dir: &Path) -> Result<(), SnapshotError> {
         if dir.is_dir() {
             return Ok(());
         }
         let parent = dir.parent().filter(|parent| !parent.as_os_str().is_empty());
-        parent.map(|parent| self.create(parent)).transpose()?;
-        let created = match self.root.starts_with(dir) {
-            true => numax_os::owner::create_private_dir(dir),
-            false => fs::create_dir_all(dir),
-        };
-        created.map_err(failed("creating", dir))?;
+        parent.map(Self::create).transpose()?;
+        numax_os::owner::create_private_dir(dir).map_err(failed("creating", dir))?;
         files::sync_dir(parent.unwrap_or(Path::new(".")))
     }
 
@@ -76,7 +67,7 @@ impl Shelf for Folder {
     }
 
     fn below(&self, name: &str) -> Arc<dyn Shelf> {
-        Arc::new(Self { path: self.path.join(name), root: self.root.clone() })
+        Arc::new(Self::new(self.path.join(name)))
     }
 
     fn objects(&self) -> &dyn Objects {
@@ -123,7 +114,7 @@ impl Shelf for Folder {
 
     fn begin(&self) -> Result<Draft, SnapshotError> {
         self.finish_removals();
-        self.create(&self.path)?;
+        Self::create(&self.path)?;
         Draft::new(&self.path, None)
     }
 

@@ -4,8 +4,12 @@ use numax_store_tools::names::time;
 
 /// `20261122T220501.123Z-1a2b3c4d`: sorted by name is sorted by time.
 pub(crate) fn new(created_ms: u64, content: &blake3::Hash) -> String {
-    let (time, hash) = (time(created_ms).replace(['-', ':'], ""), content.to_hex());
-    format!("{time}-{}", hash.get(..8).unwrap_or_default())
+    format!("{}-{}", time_part(created_ms), content.to_hex().get(..8).unwrap_or_default())
+}
+
+/// The start of an id: `20261122T220501.123Z`.
+pub(crate) fn time_part(ms: u64) -> String {
+    time(ms).replace(['-', ':'], "")
 }
 
 /// Whether a name may be an id: it becomes the name of a folder and of objects.

@@ -6,6 +6,7 @@
 //!   - a bucket: the same names as objects of a store that speaks S3. The manifest is put last.
 //! - [`Snapshot`] is one of them: to be [verified](Snapshot::verify), [restored](Snapshot::restore),
 //!   exported, or [read row by row](Snapshot::each_row).
+//! - [`Replaced`] keeps the data that a restore replaces.
 //! - [`Facts`] are what a snapshot records about its cluster.
 //! - [`Objects`] are plain files in the same place, for the log archive.
 //! - [`portable`] is the one-file form, which no engine is needed to understand.
@@ -23,10 +24,12 @@ mod folder;
 pub mod fuzz;
 mod id;
 mod inventory;
+mod latest;
 mod location;
 mod manifest;
 mod objects;
 pub mod portable;
+mod replaced;
 mod repository;
 mod restore;
 mod retention;
@@ -40,9 +43,11 @@ pub use create::CreateOptions;
 pub use error::SnapshotError;
 pub use facts::Facts;
 pub use inventory::Inventory;
+pub use latest::{Latest, Recipient};
 pub use location::{BucketUrl, Location, LocationError};
 pub use manifest::{FileEntry, Manifest};
 pub use objects::Objects;
+pub use replaced::{REPLACED, Replaced};
 pub use repository::Repository;
 pub use restore::{BeforeSwitch, RestoreOptions, Restored};
 pub use retention::LastCopies;

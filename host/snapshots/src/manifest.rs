@@ -1,7 +1,7 @@
 //! `manifest.json`: what a snapshot is, and the hashes of its files.
 
 use std::{
-    fs::{self, File},
+    fs,
     io::Write,
     path::{Component, Path},
 };
@@ -224,7 +224,8 @@ impl Manifest {
     /// Writes it into a snapshot's folder, synced.
     pub(crate) fn store(&self, dir: &Path) -> Result<(), SnapshotError> {
         let path = dir.join(FILE);
-        let mut file = File::create(&path).map_err(failed("creating", &path))?;
+        let created = numax_os::owner::private_file().create(true).truncate(true).open(&path);
+        let mut file = created.map_err(failed("creating", &path))?;
         file.write_all(&self.to_json()).and_then(|()| file.sync_all()).map_err(failed("writing", &path))
     }
 }

@@ -91,10 +91,10 @@ impl Objects for Folder {
     }
 
     fn write(&self, name: &str, content: Vec<u8>) -> Result<(), SnapshotError> {
-        self.create(self.path())?;
+        Self::create(self.path())?;
         let path = self.path().join(name);
         // Pruning an archive looks for a leftover under the fixed name.
-        replace_file(&path, &content, Access::Umask, Temporary::Fixed).map_err(|error| match error.step {
+        replace_file(&path, &content, Access::Owner, Temporary::Fixed).map_err(|error| match error.step {
             Step::Create | Step::Write => failed("writing", &path)(error.source),
             Step::SyncFolder => failed("syncing the directory", self.path())(error.source),
         })

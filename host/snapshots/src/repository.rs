@@ -176,19 +176,24 @@ impl Repository {
     /// When it is missing or cannot be used.
     pub fn load(&self, id: &str) -> Result<Snapshot, SnapshotError> {
         if !id::is_valid(id) {
-            return Err(SnapshotError::NotFound { id: id.to_string(), folder: self.to_string() });
+            return Err(self.not_found(id));
         }
         self.0.load(id)
     }
 
-    /// The snapshot whose id is or begins with `id`; `latest` is the newest one that is not damaged.
+    pub(crate) fn not_found(&self, id: &str) -> SnapshotError {
+        SnapshotError::NotFound { id: id.to_string(), folder: self.to_string() }
+    }
+
+    /// The snapshot whose id is or begins with `id`; `latest` is the newest one that is not damaged. A restore uses
+    /// [`latest`](Self::latest) instead, which compares their writes.
     ///
     /// # Errors
     /// [`SnapshotError::NotFound`], [`SnapshotError::Ambiguous`], or why the one that was found, of all damaged ones the
     /// newest, cannot be used.
     pub fn find(&self, id: &str) -> Result<Snapshot, SnapshotError> {
         let mut ids = self.0.ids()?;
-        let missing = || SnapshotError::NotFound { id: id.to_string(), folder: self.to_string() };
+        let missing = || self.not_found(id);
         if id == "latest" {
             // A renamed copy such as `before-upgrade` sorts after every date, but is not the newest.
             ids.sort_by_key(|id| id::is_generated(id));

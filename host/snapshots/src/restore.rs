@@ -2,7 +2,7 @@
 
 use std::{cell::RefCell, fs, path::Path, path::PathBuf};
 
-use numax_crdt::{NodeId, VersionVector};
+use numax_crdt::NodeId;
 use numax_replica::{at_rest::StateView, engine_of};
 use numax_store::{Engine, Filler};
 use numax_store_tools::put::{put, remove_local};
@@ -41,17 +41,19 @@ impl RestoreOptions {
     }
 }
 
-/// Called with the restored batches when the new rows are complete, and before they replace the old ones. The datastore is locked.
+/// Called with the new rows when they are complete, and before they replace the old ones. The datastore is locked.
 /// An error cancels the restore.
-pub type BeforeSwitch<'a> = &'a dyn Fn(&VersionVector) -> Result<(), SnapshotError>;
+pub type BeforeSwitch<'a> = &'a dyn Fn(&StateView) -> Result<(), SnapshotError>;
 
 /// The outcome of a restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Restored {
-    /// The datastore had data before, which is gone now.
+    /// The datastore had data before.
     pub replaced: bool,
-    /// The snapshot is another node's: its node-local rows were left out.
+    /// The backup is another node's.
     pub other_node: bool,
+    /// The backup's node-local rows were left out, because they belong to another member of a cluster.
+    pub local_skipped: bool,
 }
 
 impl Snapshot {
@@ -84,7 +86,7 @@ impl Snapshot {
         manifest.check_schema()?;
         options.check_cluster(manifest.cluster.as_deref())?;
         // The facts are not copied with the engine's files, so they are verified here.
-        self.contents()?;
+        let recorded = self.contents()?.and_then(|contents| contents.cluster);
         let engine = match options.engine {
             Some(engine) => engine,
             None => engine_of(datastore)?.map_or_else(|| manifest.engine(), Ok)?,
@@ -106,6 +108,7 @@ impl Snapshot {
             of_engine.files.retain(|file| file.name != facts::FILE);
             files::copy(&of_engine, &*self.source, to, progress)
         };
+        let mut local_skipped = false;
         let replaced = put::<SnapshotError>(datastore, options.node, engine, copy, |to| {
             if converts {
                 let scratch = scratch.borrow();
@@ -114,13 +117,16 @@ impl Snapshot {
                 filler.finish()?;
                 fs::remove_dir_all(&*scratch).map_err(failed("removing", &scratch))?;
             }
-            if other_node {
+            let writes = StateView::new(to.view()?)?.vector().clone();
+            let facts = recorded.unwrap_or_else(|| self.inferred_facts(&writes));
+            local_skipped = other_node && !facts.is_single_node(manifest.cluster.as_deref(), &manifest.node);
+            if local_skipped {
                 remove_local(to)?;
             }
-            before_switch(StateView::new(to.view()?)?.vector())
+            before_switch(&StateView::new(to.view()?)?)
         })?;
         let (id, engine) = (&manifest.id, engine.name());
         tracing::info!(id, datastore = %datastore.display(), engine, "a snapshot was restored");
-        Ok(Restored { replaced, other_node })
+        Ok(Restored { replaced, other_node, local_skipped })
     }
 }

@@ -3,7 +3,7 @@
 //! Engines change their files when they are opened, so a copy is read, which goes away at the end. Making it checks
 //! every file.
 
-use std::{fs, path::Path, sync::Arc};
+use std::{path::Path, sync::Arc};
 
 use numax_replica::at_rest::StateView;
 use numax_store::{KvBackend, Table, for_each_row};
@@ -44,7 +44,7 @@ impl Snapshot {
     /// When a file is damaged, or the copy cannot be made or opened.
     pub fn open_copy(&self, scratch: &Path, progress: Progress<'_>) -> Result<OpenCopy, SnapshotError> {
         self.manifest.check_schema()?;
-        fs::create_dir_all(scratch).map_err(failed("creating", scratch))?;
+        numax_os::owner::create_private_dir(scratch).map_err(failed("creating", scratch))?;
         files::check_room(scratch, self.manifest.bytes())?;
         let scratch = Scratch::make(scratch).map_err(failed("writing to", scratch))?;
         files::copy(&self.manifest, &*self.source, scratch.path(), progress)?;

@@ -1,11 +1,6 @@
 //! What folders and buckets have in common.
 
-use std::{
-    fmt,
-    fs::{self, File},
-    path::Path,
-    sync::Arc,
-};
+use std::{fmt, fs::File, path::Path, sync::Arc};
 
 use numax_store_tools::scratch::Scratch;
 
@@ -60,7 +55,7 @@ pub(crate) struct Draft {
 impl Draft {
     /// Creates one inside `folder`, which is created if needed. `upload_lock` is held as long as the draft.
     pub(crate) fn new(folder: &Path, upload_lock: Option<File>) -> Result<Self, SnapshotError> {
-        fs::create_dir_all(folder).map_err(failed("creating", folder))?;
+        numax_os::owner::create_private_dir(folder).map_err(failed("creating", folder))?;
         let scratch = Scratch::make(folder).map_err(failed("writing to", folder))?;
         Ok(Self { scratch, _upload_lock: upload_lock })
     }
@@ -76,6 +71,7 @@ impl Draft {
         mut manifest: Manifest,
         progress: Progress<'_>,
     ) -> Result<Manifest, SnapshotError> {
+        files::make_private(self.path());
         files::sync_all(self.path())?;
         manifest.chunk_bytes = files::CHUNK;
         manifest.files = files::hash(self.path(), progress)?;

@@ -17,7 +17,7 @@ const PREFIX: &str = ".numax-tmp-";
 const MARKER: &str = "lock";
 /// Only its owner can enter this subdirectory, because the rows of a private datastore may be copied to `/tmp`.
 const CONTENT: &str = "content";
-/// The directory inside [`CONTENT`] that the caller fills. It has the usual mode, because the caller may keep it.
+/// The directory inside [`CONTENT`] that the caller fills. It is private too, because the caller may keep it.
 const FILES: &str = "files";
 /// How often [`remove_all`] tries: another thread may still be filling the directory.
 const TRIES: u32 = 100;
@@ -51,9 +51,8 @@ impl Scratch {
         marker.lock()?;
         marker.write_all(marker_text(root.path()).as_bytes())?;
         marker.sync_all()?;
-        numax_os::owner::create_private_dir(&root.path().join(CONTENT))?;
         let content = root.path().join(CONTENT).join(FILES);
-        fs::create_dir(&content)?;
+        numax_os::owner::create_private_dir(&content)?;
         let root = root.keep();
         all.push(root.clone());
         Ok(Self { root, content, marker: Some(marker) })
@@ -136,11 +135,9 @@ mod tests {
         let mut above = scratch.path().ancestors().take_while(|path| *path != dir.path());
         assert!(above.any(|path| mode(path) == 0o700));
 
-        // What is kept gets the usual mode, so a shared snapshot folder stays shared.
-        let (kept, usual) = (dir.path().join("kept"), dir.path().join("usual"));
+        let kept = dir.path().join("kept");
         fs::rename(scratch.path(), &kept).unwrap();
-        fs::create_dir(&usual).unwrap();
-        assert_eq!(mode(&kept), mode(&usual));
+        assert_eq!(mode(&kept), 0o700);
     }
 
     #[test]

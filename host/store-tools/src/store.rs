@@ -68,14 +68,7 @@ impl Store {
             }
         }
         let disk = Arc::new(FsDisk::open(copy.clone())?);
-        let open = || {
-            let node = Meta::load(&*disk)?.map(|meta| meta.owner()).transpose()?.unwrap_or_default();
-            let rows = Arc::new(FsGenerations::open(&copy.join(ROWS), engine, None)?);
-            let mut core = Core::open(CoreConfig::new(node), disk.clone(), rows.clone(), now_ms())?;
-            core.close().map_err(|detail| OpenError::Io { what: "writing the copy".to_string(), detail })?;
-            Ok((node, StateView::new(rows.current().view()?)?))
-        };
-        let (node, view) = open().map_err(failed)?;
+        let (node, view) = recover(&copy, engine).map_err(failed)?;
         Ok(Self { view, disk: Some(disk), path, node, engine, now_ms: now_ms(), _scratch: Some(scratch) })
     }
 
@@ -151,6 +144,20 @@ impl Store {
         let Some(disk) = &self.disk else { return Ok(Salvaged::default()) };
         Ok(salvage(&**disk, LOG, visit)?)
     }
+}
+
+/// Applies the log of the datastore at `dir` to its rows, as the start of a node does. Returns its owner and all rows. The caller must
+/// hold the datastore's lock until it drops the view. Blocks.
+///
+/// # Errors
+/// The datastore is damaged, or cannot be read or written.
+pub fn recover(dir: &Path, engine: Engine) -> Result<(NodeId, StateView), OpenError> {
+    let disk = Arc::new(FsDisk::open(dir)?);
+    let node = Meta::load(&*disk)?.map(|meta| meta.owner()).transpose()?.unwrap_or_default();
+    let rows = Arc::new(FsGenerations::open(&dir.join(ROWS), engine, None)?);
+    let mut core = Core::open(CoreConfig::new(node), disk, rows.clone(), now_ms())?;
+    core.close().map_err(|detail| OpenError::Io { what: "writing the rows".to_string(), detail })?;
+    Ok((node, StateView::new(rows.current().view()?)?))
 }
 
 /// The key that an argument names, in the form of [`escape`](crate::escape).

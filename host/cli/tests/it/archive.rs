@@ -70,7 +70,7 @@ fn a_lost_node_is_restored_to_any_time_of_its_archive() {
     let restore =
         |time: &str| command(at, &format!("snapshot restore --at {time} --snapshots backups --data new"));
     restore("2020-01-01T00:00:00Z").expect(1, &["no archive in backups covers", "--at latest"]);
-    restore("2020-01-01T00:00:00").expect(1, &["UTC"]);
+    restore("2020-01-01T00:00:00").expect(2, &["has no time zone"]);
     restore("2999-01-01T00:00:00Z").expect(1, &["in the future"]);
     restore("yesterday").expect(2, &["is not a time"]);
     command(at, "snapshot restore --at latest --data new").expect(1, &["there is no log archive"]);

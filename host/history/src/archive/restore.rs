@@ -38,7 +38,7 @@ struct Merged {
     rows: StateView,
     /// The position of the first period.
     first: usize,
-    /// The state of the restored node's own archive, which has its node-local rows.
+    /// The state whose node-local rows are restored: that of the node's own archive, or of the single node that it succeeds.
     own: Option<Past>,
 }
 
@@ -86,13 +86,13 @@ impl Plan {
                     })?;
                 }
                 filler.finish()?;
-                before_switch(state.vector())
+                before_switch(&StateView::new(rows.view()?)?)
             },
         )?;
         Ok(RestoredAt {
             node,
             snapshot: base.map(|manifest| manifest.id.clone()).unwrap_or_default(),
-            restored: Restored { replaced, other_node: own.is_none() },
+            restored: Restored { replaced, other_node: node != options.node, local_skipped: own.is_none() },
             archives: self.lines(),
             notes: self.notes,
         })
@@ -107,6 +107,7 @@ impl Plan {
     ) -> Result<Merged, ArchiveError> {
         let mut order = Vec::from_iter((0..self.parts.len()).filter(|at| self.parts[*at].is_candidate()));
         let own = order.iter().copied().rfind(|at| self.parts[*at].node() == node);
+        let own = own.or_else(|| self.predecessor(&order));
         order.sort_by_key(|at| {
             Reverse((Some(*at) == own, self.parts[*at].line().batches, self.parts[*at].period.to_ms))
         });
@@ -160,6 +161,16 @@ impl Plan {
             let advice = "To restore them all the same, name the node with --from NODE";
             self.refusal("the state at that time has writes that only revoked or retired nodes had", advice)
         })
+    }
+
+    /// The last of these periods, if they are all of single nodes.
+    fn predecessor(&self, periods: &[usize]) -> Option<usize> {
+        let is_single = |at: &usize| {
+            let part = &self.parts[*at];
+            part.facts.is_single_node(part.archive.cluster(), &part.node().to_string())
+        };
+        let last = periods.iter().copied().max_by_key(|at| self.parts[*at].period.to_ms);
+        last.filter(|_| periods.iter().all(is_single))
     }
 
     /// Whether a period that was read has every write of this one, and covers the time if this one does.

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use numax_history::{HistoryError, Past, Progress, Scope, Time, parse_time};
+use numax_history::{HistoryError, Past, Progress, Scope, parse_zoned_time};
 use numax_introspect::format::{count, size};
 use numax_introspect::problem::unavailable;
 use numax_introspect::{Problem, UndoEntry, UndoEvent, UndoRequest, UndoSummary};
@@ -45,13 +45,13 @@ pub(crate) async fn start(
     let prefixes = Prefixes::parse(request.prefix.iter().chain(&request.prefixes).map(String::as_str));
     let (prefixes, owner) = (prefixes.map_err(Problem::usage)?, node.clone());
     let period = numax_tasks::spawn_blocking(move || period(&owner, &request.from, request.to.as_deref()));
-    let (from, to) = period.await.map_err(unavailable)??;
+    let (from_ms, to_ms) = period.await.map_err(unavailable)??;
     let (sender, receiver) = channel(QUEUED_EVENTS);
     let job = Job {
         node: node.clone(),
         replica,
-        from_ms: from.ms,
-        to_ms: to.ms,
+        from_ms,
+        to_ms,
         options: Options { prefixes, write: request.write, counters_blocked: None, has_older_nodes: false },
         events: Events {
             sender: sender.clone(),
@@ -60,11 +60,8 @@ pub(crate) async fn start(
         },
     };
     numax_tasks::spawn(async move {
-        let notes = [from.note, to.note].into_iter().flatten().map(|text| UndoEvent::Note { text });
         // A closed channel ends the job at its first report.
-        for event in [UndoEvent::Started { from: time(from.ms), to: time(to.ms) }].into_iter().chain(notes) {
-            let _ = sender.send(event).await;
-        }
+        let _ = sender.send(UndoEvent::Started { from: time(from_ms), to: time(to_ms) }).await;
         let last = match job.run(request.ignore_unreachable).await {
             Ok(summary) => UndoEvent::Finished(summary),
             Err(Problem { status, detail }) => UndoEvent::Failed { status, detail },
@@ -74,27 +71,29 @@ pub(crate) async fn start(
     Ok(receiver)
 }
 
-/// Parses the times, and checks that the history has them. Blocks.
-fn period(node: &Node, from: &str, to: Option<&str>) -> Result<(Time, Time), Problem> {
+/// Parses the times to Unix milliseconds, and checks that the history has them. Blocks.
+fn period(node: &Node, from: &str, to: Option<&str>) -> Result<(u64, u64), Problem> {
     let timeline = node.past().timeline()?;
-    let parse = |text| parse_time(text, timeline.latest_ms()).map_err(Problem::usage);
-    let (from, to) = (parse(from)?, parse(to.unwrap_or("now"))?);
-    if to.ms < from.ms && from.ms <= timeline.latest_ms() {
-        let (from, to) = (time(from.ms), time(to.ms));
+    let parse = |text| parse_zoned_time(text, timeline.latest_ms()).map_err(Problem::usage);
+    let from_ms = parse(from)?;
+    let to_ms = parse(to.unwrap_or("now"))?;
+    if to_ms < from_ms && from_ms <= timeline.latest_ms() {
         return Err(Problem::usage(format!(
-            "the period starts at {from}, after its end at {to}; swap the times"
+            "the period starts at {}, after its end at {}; swap the times",
+            time(from_ms),
+            time(to_ms)
         )));
     }
-    timeline.check(from.ms).and_then(|()| timeline.check(to.ms)).map_err(problem)?;
+    timeline.check(from_ms).and_then(|()| timeline.check(to_ms)).map_err(problem)?;
     // The state that is restored is one millisecond older than the period.
-    timeline.check(from.ms.saturating_sub(1)).map_err(|error| match error {
+    timeline.check(from_ms.saturating_sub(1)).map_err(|error| match error {
         HistoryError::BeforeHistory { .. } => Problem::conflict(format!(
             "the history starts at {}, and undo needs the state before the period; choose a later start",
-            time(from.ms)
+            time(from_ms)
         )),
         other => problem(other),
     })?;
-    Ok((from, to))
+    Ok((from_ms, to_ms))
 }
 
 impl Job {

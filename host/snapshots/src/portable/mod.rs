@@ -289,7 +289,7 @@ impl Snapshot {
         let temporary = staging.path().join("export");
         let total = manifest.row_bytes;
         let wrong = || failed("writing", file);
-        let out = File::create(&temporary).map_err(wrong())?;
+        let out = numax_os::owner::private_file().create_new(true).open(&temporary).map_err(wrong())?;
         let (out, facts) = (BufWriter::with_capacity(1 << 20, out), self.contents()?);
         let mut packer = Packer::new(out, &manifest, facts.as_ref()).map_err(wrong())?;
         self.each_row(scratch, &crate::quiet, |row| {

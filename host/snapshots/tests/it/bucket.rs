@@ -71,7 +71,7 @@ fn what_goes_to_a_bucket_comes_back() {
         found.verify(&quiet).unwrap();
         let copy = dir.path().join("copy");
         let done = found.restore(&copy, &options(1), &quiet).unwrap();
-        assert_eq!(done, Restored { replaced: false, other_node: false });
+        assert_eq!(done, Restored { replaced: false, other_node: false, local_skipped: false });
         let copy = Open::new(&copy, 1);
         assert_eq!(copy.replica.state_hash().unwrap(), hash);
         copy.pull(&data);

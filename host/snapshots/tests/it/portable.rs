@@ -34,7 +34,7 @@ fn an_exported_file_becomes_a_snapshot_elsewhere_in_any_engine() {
         folder.find("latest").unwrap().restore(&data, &options(2), &quiet).unwrap();
         let open = Open::new(&data, 2);
         assert_eq!(open.replica.state_hash().unwrap(), hash);
-        assert_eq!(open.state().local, None);
+        assert_eq!(open.state().local.as_deref(), Some("199"), "a single node has no other copy of them");
         open.close();
     }
 

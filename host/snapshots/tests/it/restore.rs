@@ -1,11 +1,11 @@
 //! Putting snapshots back: on the same node, on another, and what is refused.
 
 use numax_replica::OpenError;
-use numax_snapshots::{CreateOptions, Repository, RestoreOptions, Restored, SnapshotError, quiet};
+use numax_snapshots::{CreateOptions, Repository, RestoreOptions, Restored, Row, SnapshotError, quiet};
 use numax_store::Engine;
 use tempfile::TempDir;
 
-use crate::common::{Open, State, create, node, options};
+use crate::common::{Open, State, create, key, node, options};
 
 #[test]
 fn a_node_goes_back_and_gets_what_came_later_from_its_peer() {
@@ -25,7 +25,7 @@ fn a_node_goes_back_and_gets_what_came_later_from_its_peer() {
     assert!(matches!(busy, Err(SnapshotError::Datastore(OpenError::Locked { .. }))), "{busy:?}");
     open.close();
     let done = snapshot.restore(&data, &options(1), &quiet).unwrap();
-    assert_eq!(done, Restored { replaced: true, other_node: false });
+    assert_eq!(done, Restored { replaced: true, other_node: false, local_skipped: false });
     let open = Open::new(&data, 1);
     assert_eq!(open.state(), then);
     // It writes as somebody new, and what it forgot comes back.
@@ -52,11 +52,13 @@ fn a_new_node_joins_from_a_peers_snapshot() {
     let dir = TempDir::new().unwrap();
     let open = Open::new(&dir.path().join("data"), 1);
     open.turns(0..100);
-    let snapshot = create(&Repository::folder(dir.path().join("snapshots")), &open);
+    let of_cluster = CreateOptions { cluster: Some("aa".repeat(32)), ..CreateOptions::default() };
+    let folder = Repository::folder(dir.path().join("snapshots"));
+    let snapshot = folder.create(&open.replica, &of_cluster, &quiet).unwrap();
     open.turns(100..120);
 
     let done = snapshot.restore(&dir.path().join("joiner"), &options(2), &quiet).unwrap();
-    assert_eq!(done, Restored { replaced: false, other_node: true });
+    assert_eq!(done, Restored { replaced: false, other_node: true, local_skipped: true });
     let joiner = Open::new(&dir.path().join("joiner"), 2);
     assert_eq!(joiner.replica.node(), node(2));
     let State { turns, local, .. } = joiner.state();
@@ -139,4 +141,33 @@ fn every_engine_is_restored_as_it_is_and_as_any_other() {
         snapshot.restore(&data, &options(1), &quiet).unwrap();
         assert_eq!(numax_replica::engine_of(&data).unwrap(), Some(Engine::Fjall));
     }
+}
+
+#[test]
+fn deleted_text_is_not_in_a_snapshot_and_the_documents_come_back() {
+    const SECRET: &str = "the diagnosis of a patient";
+    let dir = TempDir::new().unwrap();
+    let open = Open::new(&dir.path().join("data"), 1);
+    for (name, part) in [("plain", "text"), ("rich", "title"), ("plain, edited", "text")] {
+        open.write(|draft| draft.text_replace_part(&key(name), part, 0, 0, SECRET).unwrap());
+    }
+    open.write(|draft| draft.text_clear(&key("plain")).unwrap());
+    open.write(|draft| draft.text_clear(&key("rich")).unwrap());
+    open.write(|draft| draft.text_replace(&key("plain, edited"), 4, 9, "name").unwrap());
+    let snapshot = create(&Repository::folder(dir.path().join("snapshots")), &open);
+    let hash = open.replica.state_hash().unwrap();
+    open.close();
+
+    let check = |(_, _, value): Row| {
+        assert!(!String::from_utf8_lossy(&value).contains("diagnosis"), "{value:?}");
+        Ok(())
+    };
+    snapshot.each_row(&dir.path().join("scratch"), &quiet, check).unwrap();
+    snapshot.restore(&dir.path().join("copy"), &options(1), &quiet).unwrap();
+    let copy = Open::new(&dir.path().join("copy"), 1);
+    assert_eq!(copy.replica.state_hash().unwrap(), hash);
+    copy.write(|draft| draft.text_insert(&key("plain, edited"), 0, "> ").unwrap());
+    assert_eq!(copy.draft().text_read(&key("plain, edited")).unwrap(), "> the name of a patient");
+    assert!(copy.replica.view().unwrap().is_intact());
+    copy.close();
 }

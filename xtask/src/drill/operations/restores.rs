@@ -11,20 +11,37 @@ use anyhow::{Context, Result, ensure};
 pub fn restore_node(drill: &mut Drill) -> Result<()> {
     let (source, node) = (drill.pick_running()?, drill.pick_running()?);
     let snapshot = backups::snapshot_of(drill, source)?;
-    let which = if drill.one_in(2) { "latest".to_owned() } else { format!("${snapshot}") };
-    restore_one(drill, node, &which)
+    let tries_latest = drill.one_in(2);
+    restore_one_with(drill, node, &format!("${snapshot}"), tries_latest)
 }
 
 /// Writes more, and then restores a running node from the snapshot `which`.
 pub fn restore_one(drill: &mut Drill, node: Node, which: &str) -> Result<()> {
+    restore_one_with(drill, node, which, false)
+}
+
+/// With `tries_latest`, the operator names the snapshot only if the command refuses `latest`.
+fn restore_one_with(drill: &mut Drill, node: Node, which: &str, tries_latest: bool) -> Result<()> {
     drill.require_writes()?;
     drill.settle()?;
     drill.under_writes(node, |drill| drill.cluster.stop(node))?;
     drill.model.data.lose_disk(node);
     drill.model.caught_up_ms.remove(&node);
     drill.write()?;
-    restore(drill, node, which)?;
+    if !tries_latest || !restore_latest(drill, node)? {
+        restore(drill, node, which)?;
+    }
     drill.cluster.start(node)
+}
+
+/// Returns false if the command asks for an id, because another backup has writes that the newest snapshot lacks.
+fn restore_latest(drill: &mut Drill, node: Node) -> Result<bool> {
+    let command = format!("numax snapshot restore latest --snapshots backups --data {node}");
+    let outcome = drill.cluster.script.attempt(&command)?;
+    if !outcome.succeeded && outcome.stderr.to_lowercase().contains("give the id") {
+        return Ok(false);
+    }
+    outcome.require(&command).map(|_| true)
 }
 
 /// Takes the whole cluster back to a snapshot or a time, in its own datastores or in new ones.

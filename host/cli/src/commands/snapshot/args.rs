@@ -51,7 +51,7 @@ impl Place {
 }
 
 /// A word as a shell takes it.
-fn quoted(word: &str) -> String {
+pub(super) fn quoted(word: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@%+,".contains(c);
     match !word.is_empty() && word.chars().all(plain) {
         true => word.to_string(),
@@ -89,7 +89,8 @@ pub(crate) enum SnapshotCommand {
     },
     /// Replace the data of a stopped node with a snapshot, or with the state at a past time
     ///
-    /// The node keeps its identity, and fetches later writes from its peers. An interrupted restore leaves the old data or the new.
+    /// The node keeps its identity, and fetches later writes from its peers. If the backup lacks any of the node's data, that data is first
+    /// saved in snapshots/replaced in the datastore. An interrupted restore leaves the old data or the new.
     #[command(after_help = "Examples:\n  \
         numax snapshot restore latest --data ./data\n  \
         numax snapshot restore 20261122T2205 --data ./data\n  \
@@ -97,10 +98,10 @@ pub(crate) enum SnapshotCommand {
         numax snapshot restore s3://backups/node-1/latest --data ./new\n  \
         numax snapshot restore --at 2026-11-22T22:05:00Z --snapshots s3://backups/shop --data ./new")]
     Restore {
-        /// Snapshot id, a prefix of it, or `latest`; also DIR/ID or s3://BUCKET/PREFIX/ID
+        /// Snapshot id, a prefix of it, or `latest` for the one with all writes; also DIR/ID or s3://BUCKET/PREFIX/ID
         #[arg(value_name = "ID", required_unless_present = "at")]
         id: Option<String>,
-        /// Restore the state at this time from the cluster's log archives: RFC 3339, a form such as "10m ago", or `latest`
+        /// Restore the state at this time from the cluster's log archives: RFC 3339 with a zone, a form such as "10m ago", or `latest`
         #[arg(long, value_name = "TIME", conflicts_with = "id")]
         at: Option<String>,
         /// With --at: use only the archive of the node whose id begins with this (repeatable) [default: all of the cluster]

@@ -11,9 +11,11 @@ use numax_admin::ClientError;
 use numax_introspect::format::size;
 use numax_introspect::{ListedSnapshot, SnapshotFacts};
 use numax_node::config::{NodeConfig, load};
-use numax_node::{ConfiguredDatastore, snapshot_facts};
+use numax_node::{ConfiguredDatastore, RestoreTarget, snapshot_facts};
 use numax_replica::{CoreConfig, Durability, Meta, Replica, ReplicaConfig, engine_of};
-use numax_snapshots::{Found, Location, Repository, Snapshot, SnapshotError};
+use numax_snapshots::{
+    Facts, Found, Latest, Location, Manifest, REPLACED, Recipient, Repository, Snapshot, SnapshotError,
+};
 use numax_store::{Engine, FsDisk};
 use serde_json::{Value, json};
 
@@ -52,23 +54,44 @@ fn failed(error: SnapshotError) -> Failure {
     Failure::failed(error)
 }
 
-/// The snapshot that was meant: a folder or a URL of its own, or one of the datastore's. If it was chosen as `latest`, this also
-/// returns the location that it was chosen from.
-fn find(config: &NodeConfig, id: &str) -> Result<(Snapshot, Option<Repository>), Failure> {
+/// What the argument ID names.
+enum Named {
+    Snapshot(Box<Snapshot>),
+    /// `latest` in this location.
+    Latest(Repository),
+}
+
+/// Finds a snapshot by a folder or a URL of its own, or among those of the datastore.
+fn find(config: &NodeConfig, id: &str) -> Result<Named, Failure> {
     let (location, id) = if Location::is_url(id) {
         let location: Location = id.parse().map_err(Failure::usage)?;
         location.split().ok_or_else(|| {
             Failure::usage(format!("{id} does not name a snapshot; append a snapshot id or `latest`"))
         })?
     } else if Path::new(id).join("manifest.json").is_file() {
-        return Ok((Snapshot::open(Path::new(id)).map_err(failed)?, None));
+        return Ok(Named::Snapshot(Box::new(Snapshot::open(Path::new(id)).map_err(failed)?)));
     } else {
         // No id has a slash: it is a folder, and behind it what is meant there.
         let named = id.contains('/').then(|| Location::from(Path::new(id)).split()).flatten();
         named.unwrap_or_else(|| (config.snapshot_location(), id.to_owned()))
     };
     let repository = config.snapshots_at(&location).map_err(failed)?;
-    Ok((repository.find(&id).map_err(failed)?, (id == "latest").then_some(repository)))
+    if id == "latest" {
+        return Ok(Named::Latest(repository));
+    }
+    Ok(Named::Snapshot(Box::new(repository.find(&id).map_err(failed)?)))
+}
+
+/// The snapshot that `latest` means for the configured datastore. It changes nothing.
+fn latest(config: &NodeConfig, location: &Repository, other_cluster: bool) -> Result<Latest, SnapshotError> {
+    let datastore = &config.datastore.value;
+    let disk = datastore.is_dir().then(|| FsDisk::open(datastore).ok()).flatten();
+    let node = disk.and_then(|disk| Meta::load(&disk).ok()??.owner().ok());
+    let target = RestoreTarget::of(config, other_cluster);
+    let is_other_cluster = |manifest: &Manifest, facts: &Facts| {
+        target.is_same_cluster(manifest.cluster.as_deref(), facts) == Some(false) && !other_cluster
+    };
+    location.latest(&Recipient { node, is_other_cluster: &is_other_cluster }, &config.snapshot_scratch())
 }
 
 /// The node that `--node` names.
@@ -153,6 +176,10 @@ fn list(place: &Place, remote: &RemoteArgs, verify: bool) -> Result<(), Failure>
     }
     let config = settings(place)?;
     let datastore = &config.datastore.value;
+    let replaced = config.snapshot_scratch().join(REPLACED);
+    if !place.json && replaced.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
+        eprintln!("note: the data that restores have replaced is in {}", replaced.display());
+    }
     // A running node may have got its location from a flag, which this process cannot see.
     if requested_location(&config).is_none()
         && let Some(node) = Running::of(datastore)?
@@ -224,7 +251,19 @@ fn export(id: &str, file: &Path, place: &Place) -> Result<(), Failure> {
     {
         config.snapshot_dir.value = location_of(&node)?;
     }
-    let (snapshot, _) = find(&config, id)?;
+    let snapshot = match find(&config, id)? {
+        Named::Snapshot(snapshot) => *snapshot,
+        Named::Latest(location) => match latest(&config, &location, false) {
+            // Busy nodes that share a location often differ by a few writes. A regular export must not fail for that.
+            Err(SnapshotError::NoLatest { .. }) => {
+                eprintln!(
+                    "warning: exporting the newest snapshot, but another in {location} has writes that it lacks"
+                );
+                location.find("latest").map_err(failed)?
+            }
+            chosen => chosen.map_err(failed)?.snapshot,
+        },
+    };
     let meter = Meter::new("packing");
     let bytes = snapshot
         .export(file, &config.snapshot_scratch(), &|done, total| meter.at(done, total))

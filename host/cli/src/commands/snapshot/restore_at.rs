@@ -1,8 +1,7 @@
 //! `numax snapshot restore --at`: builds a datastore for a past time from the log archives of a cluster.
 
-use numax_crdt::VersionVector;
 use numax_history::archive::{Choice, Line, Plan, Verdict};
-use numax_history::{HistoryError, parse_time};
+use numax_history::{HistoryError, parse_zoned_time};
 use numax_node::{ConfiguredDatastore, RestoreTarget};
 use numax_replica::at_rest::now_ms;
 use numax_snapshots::facts::Intent;
@@ -10,7 +9,7 @@ use numax_snapshots::{Facts, RestoreOptions};
 use numax_store_tools::names::time;
 use serde_json::{Value, json};
 
-use super::restore::Outcome;
+use super::restore::{Outcome, keeping_replaced};
 use super::{Place, engine, failed, print, settings};
 use crate::exit::Failure;
 use crate::progress::Meter;
@@ -35,14 +34,14 @@ pub(super) fn run(
     let node = config.node_key().map_err(Failure::failed)?.id();
     let options = RestoreOptions { node, engine, cluster: adoption.cluster.clone(), other_cluster };
     let intent = if at_ms.is_none() && from.is_empty() { Intent::Latest } else { Intent::Rollback };
-    let store_facts = |writes: &VersionVector| adoption.store(node, writes, intent);
-    let meter = Meter::new("restoring");
-    let progress = |done, total| meter.at(done, total);
-    let done = plan.restore(datastore, &config.snapshot_scratch(), &options, &store_facts, &progress);
-    drop(meter);
-    let done = done.map_err(Failure::failed)?;
+    let (done, replaced) = keeping_replaced(&config, node, &adoption, intent, |before_switch| {
+        let meter = Meter::new("restoring");
+        let progress = |done, total| meter.at(done, total);
+        let done = plan.restore(datastore, &config.snapshot_scratch(), &options, before_switch, &progress);
+        done.map_err(Failure::failed)
+    })?;
     done.notes.iter().for_each(|note| eprintln!("note: {note}"));
-    let outcome = Outcome { config: &config, node, adoption: &adoption, restored: done.restored };
+    let outcome = Outcome { config: &config, node, adoption: &adoption, restored: done.restored, replaced };
     if place.json {
         let archives = Vec::from_iter(done.archives.iter().map(archive_json));
         let from = done.node.to_string();
@@ -59,6 +58,7 @@ pub(super) fn run(
         );
     }
     outcome.print_facts();
+    outcome.print_replaced(place);
     if at_ms.is_some() {
         eprintln!(
             "a peer that has later writes will send them back; to stay at this time, restore every node before you start one"
@@ -79,12 +79,9 @@ fn archive_json(line: &Line) -> Value {
 
 fn past_time(text: &str) -> Result<u64, Failure> {
     let now_ms = now_ms();
-    let parsed = parse_time(text, now_ms).map_err(|error| Failure::usage(format!("--at: {error}")))?;
-    if let Some(note) = &parsed.note {
-        eprintln!("note: {note}");
+    let at_ms = parse_zoned_time(text, now_ms).map_err(|error| Failure::usage(format!("--at: {error}")))?;
+    if at_ms > now_ms {
+        return Err(Failure::failed(HistoryError::Future { at_ms, now_ms }));
     }
-    if parsed.ms > now_ms {
-        return Err(Failure::failed(HistoryError::Future { at_ms: parsed.ms, now_ms }));
-    }
-    Ok(parsed.ms)
+    Ok(at_ms)
 }

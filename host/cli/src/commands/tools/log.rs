@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 
 use numax_history::{HistoryError, parse_time};
+use numax_os::owner;
 use numax_replica::at_rest::now_ms;
 use numax_store_tools::DatastoreError;
 use numax_store_tools::log::{Filter, Lines, export};
@@ -72,13 +73,23 @@ impl Write for Output<'_> {
             |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", self.path.display()));
         match &mut self.file {
             Some(file) => file.write(bytes),
-            None => self.file.insert(File::create(self.path).map_err(named)?).write(bytes),
+            None => self.file.insert(create_private(self.path).map_err(named)?).write(bytes),
         }
     }
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
+}
+
+/// Creates or empties a file that only its owner can read.
+fn create_private(path: &Path) -> io::Result<File> {
+    let file = owner::private_file().create(true).truncate(true).open(path)?;
+    if file.metadata()?.is_file() {
+        // An earlier export may have another mode. Some file systems have no modes.
+        let _ = owner::set_mode(path, 0o600);
+    }
+    Ok(file)
 }
 
 fn filter(args: &ExportArgs) -> Result<Filter, Failure> {

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use numax_admin::ClientError;
+use numax_history::parse_zoned_time;
 use numax_introspect::format::{counted, printable};
 use numax_introspect::{UndoEvent, UndoRequest};
 
@@ -20,7 +21,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Args)]
 pub(crate) struct UndoArgs {
-    /// The first moment of the period: RFC 3339, a Unix time, or a form such as "10m ago"
+    /// The first moment of the period: RFC 3339 with a zone, a Unix time, or a form such as "10m ago"
     #[arg(long, value_name = "TIME")]
     from: String,
     /// The last moment of the period [default: now]
@@ -53,6 +54,10 @@ struct Facts {
 }
 
 pub(crate) fn run(args: &UndoArgs) -> Result<(), Failure> {
+    // The node checks the times too, unless it runs an older numax.
+    for time in args.to.iter().chain([&args.from]) {
+        parse_zoned_time(time, 0).map_err(Failure::usage)?;
+    }
     let request = UndoRequest {
         from: args.from.clone(),
         to: args.to.clone(),

@@ -1,6 +1,7 @@
 //! The API, and the commands that use it, against real nodes.
 
 mod access;
+mod backups;
 mod checks;
 mod claims;
 mod copies;

@@ -199,8 +199,7 @@ fn a_node_that_lost_its_volume_keeps_its_last_good_snapshot() {
     assert!(troubles(&node).contains(&good));
     stop(node);
     assert_eq!(snapshots()[0], good);
-    site.numax("snapshot restore backups/latest --data new")
-        .expect(0, &["warning: the older snapshot", &good]);
+    assert_eq!(ok(&site, "snapshot restore backups/latest --data new").trim(), good);
 }
 
 #[test]

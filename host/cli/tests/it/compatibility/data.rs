@@ -14,7 +14,7 @@ fn expected(release: &str) -> String {
     fs::read_to_string(fixture(release, "content.txt")).unwrap()
 }
 
-/// Another node gets everything but the `local` values.
+/// A replayed log gives everything but the `local` values.
 fn replicated(release: &str) -> String {
     format!("{}local None\n", expected(release).rsplit_once("local ").unwrap().0)
 }
@@ -47,7 +47,7 @@ fn snapshots_exports_and_log_exports_restore_whole() {
                 ok(at, &format!("snapshot list --verify --snapshots snapshots/{engine}")).contains(engine)
             );
             ok(at, &format!("snapshot restore snapshots/{engine}/latest --data new-{engine}"));
-            assert_eq!(content(at, &format!("new-{engine}")), replicated(release), "{release} {engine}");
+            assert_eq!(content(at, &format!("new-{engine}")), expected(release), "{release} {engine}");
         }
 
         // The export goes back into the node that made it, after a later write.

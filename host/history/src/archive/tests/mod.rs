@@ -20,7 +20,7 @@ use std::{
 };
 
 use numax_crdt::{Key, NodeId, VersionVector};
-use numax_replica::{Draft, Given, Replica, ReplicaConfig};
+use numax_replica::{Draft, Given, Replica, ReplicaConfig, at_rest::StateView};
 use numax_snapshots::{
     Facts, Repository, RestoreOptions,
     facts::{Intent, Restore},
@@ -167,8 +167,8 @@ fn carry_out(
 ) -> Result<RestoredAt, ArchiveError> {
     let options = RestoreOptions { node: id(node), engine: None, cluster: None, other_cluster: false };
     let scratch = tempfile::tempdir().unwrap();
-    let before_switch = |writes: &VersionVector| {
-        before_switch(writes);
+    let before_switch = |rows: &StateView| {
+        before_switch(rows.vector());
         Ok(())
     };
     plan.restore(into, scratch.path(), &options, &before_switch, &quiet)
