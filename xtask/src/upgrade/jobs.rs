@@ -1,4 +1,4 @@
-//! Jobs beside old nodes, which must store and forward their rows and never be a home, and across a rollback.
+//! Jobs in a cluster of two versions, and across a rollback.
 
 use super::claims::until;
 use crate::cluster::Node;
@@ -11,12 +11,42 @@ use std::path::Path;
 /// The jobs of one request. Ten of them have a key, so a hash that counted the old nodes would choose one of those.
 const JOBS: u64 = 40;
 
-/// Old nodes run `guest`. The module with the queue has the same name, as a newer version of it would.
-pub fn run([old, new]: [&Path; 2], guest: &Path, home: &Path) -> Result<()> {
+/// Runs the test that fits what the old program supports.
+pub fn run(programs @ [old, _]: [&Path; 2], guest: &Path, home: &Path) -> Result<()> {
     if shell::program(old).args(["jobs", "--help"]).output()?.status.success() {
-        eprintln!("   the old program runs jobs itself");
-        return Ok(());
+        with_jobs_on_both(programs, home)
+    } else {
+        with_jobs_on_new_only(programs, guest, home)
     }
+}
+
+/// Each node in turn gets waiting jobs, and the other program starts on its datastore. Every job must then run.
+fn with_jobs_on_both([old, new]: [&Path; 2], home: &Path) -> Result<()> {
+    let component = setup::component(old, setup::JOB_RUNS_GUEST)?;
+    let mut app = App::install(&component, &home.join("jobs-app"), "jobs.wasm".as_ref())?;
+    let module = app.module.clone();
+    let mut nodes = Vec::<Node>::new();
+    for name in ["jobs-a", "jobs-b", "jobs-c"] {
+        nodes.push(start(old, home, name, &module, &nodes)?);
+    }
+    for program in [new, old] {
+        for index in 0..nodes.len() {
+            app.receiver.set_closed(true);
+            app.enqueue(&nodes[index], JOBS)?;
+            restart(&mut nodes[index], program, &module)?;
+            app.receiver.set_closed(false);
+            app.check(&app.drain(&nodes)?)?;
+        }
+    }
+    let jobs = app.finish(&mut nodes)?.commits.len();
+    let repeats = tally::repeats(&app.receiver.runs());
+    eprintln!("   {jobs} jobs ran while their nodes were upgraded and rolled back, with {repeats} repeats");
+    Ok(())
+}
+
+/// Old nodes run `guest`. They must store and forward the rows of jobs, and never be a home. The module with the queue has the same
+/// name, as a newer version of it would.
+fn with_jobs_on_new_only([old, new]: [&Path; 2], guest: &Path, home: &Path) -> Result<()> {
     let component = setup::component(new, setup::JOB_RUNS_GUEST)?;
     let name = guest.file_name().context("the guest has no file name")?;
     let mut app = App::install(&component, &home.join("jobs-app"), name)?;

@@ -11,23 +11,43 @@ use std::path::Path;
 
 const VOTERS: [&str; 3] = ["locks-a", "locks-b", "locks-c"];
 
-/// Old nodes run `guest`, because they cannot load a module that takes locks.
-pub fn run([old, new]: [&Path; 2], guest: &Path, home: &Path) -> Result<()> {
+/// Runs the test that fits what the old program supports.
+pub fn run(programs @ [old, _]: [&Path; 2], guest: &Path, home: &Path) -> Result<()> {
     let has = |command| shell::program(old).args([command, "--help"]).output().map(|it| it.status.success());
-    if !has("claims")? || has("locks")? {
-        eprintln!("   the old program is not one that votes on claims but not on locks");
-        return Ok(());
+    if has("locks")? {
+        with_locks_on_both(programs, home)
+    } else if has("claims")? {
+        with_locks_on_new_only(programs, guest, home)
+    } else {
+        eprintln!("   the old program has no claims, so it cannot vote on locks");
+        Ok(())
     }
+}
+
+/// Each node in turn is killed while it holds the lock, and the other program starts on its datastore.
+fn with_locks_on_both([old, new]: [&Path; 2], home: &Path) -> Result<()> {
+    let counter = setup::component(old, setup::LOCKS_GUEST)?;
+    let mut nodes = start_voters(old, &counter, home)?;
+    let mut count = count_on_each(&nodes, 0)?;
+    ensure!(call(&nodes[0], "/once/order-1")? == "true", "a new key of `once` has a receipt");
+    for program in [new, old] {
+        for holder in 0..nodes.len() {
+            kill_while_holding(&mut nodes, holder)?;
+            restart(&mut nodes[holder], program, &counter)?;
+            count = count_on_each(&nodes, count)?;
+            check_receipt(&nodes)?;
+        }
+    }
+    eprintln!(
+        "   {count} increments and a receipt survived while killed holders were upgraded and rolled back"
+    );
+    Ok(())
+}
+
+/// Old nodes run `guest`, because they cannot load a module that takes locks.
+fn with_locks_on_new_only([old, new]: [&Path; 2], guest: &Path, home: &Path) -> Result<()> {
     let counter = setup::component(new, setup::LOCKS_GUEST)?;
-    let mut nodes = Vec::<Node>::new();
-    for name in VOTERS {
-        let mut node = Node::new(old, home, name, guest)?;
-        node.join(&Vec::from_iter(nodes.iter().map(|peer| peer.cluster)));
-        VOTERS.iter().for_each(|voter| node.flag("--voter", voter));
-        node.start()?;
-        node.ready()?;
-        nodes.push(node);
-    }
+    let mut nodes = start_voters(old, guest, home)?;
     let mut claimed = Vec::new();
     claim_on_each(&nodes, &mut claimed)?;
 
@@ -39,11 +59,7 @@ pub fn run([old, new]: [&Path; 2], guest: &Path, home: &Path) -> Result<()> {
     restart(&mut nodes[2], new, &counter)?;
     let count = count_on_each(&nodes, count)?;
 
-    let mut client = TcpStream::connect(nodes[2].http)?;
-    client.write_all(b"GET /hold/seats HTTP/1.1\r\nhost: upgrade\r\n\r\n")?;
-    // The last increment's hold may still be listed at first.
-    nodes.iter().try_for_each(|node| until(node, "list the hold", || has_lasting_hold(node)))?;
-    nodes[2].kill()?;
+    kill_while_holding(&mut nodes, 2)?;
     nodes.iter_mut().try_for_each(|node| restart(node, old, guest))?;
     claim_on_each(&nodes, &mut claimed)?;
     nodes.iter().try_for_each(|node| node.visit(1).map(drop))?;
@@ -51,10 +67,36 @@ pub fn run([old, new]: [&Path; 2], guest: &Path, home: &Path) -> Result<()> {
 
     nodes.iter_mut().try_for_each(|node| restart(node, new, &counter))?;
     let count = count_on_each(&nodes, count)?;
-    for node in &nodes {
+    check_receipt(&nodes)?;
+    eprintln!("   old voters refused locks; {count} increments, a receipt and a hold survived a rollback");
+    Ok(())
+}
+
+fn start_voters(program: &Path, module: &Path, home: &Path) -> Result<Vec<Node>> {
+    let mut nodes = Vec::<Node>::new();
+    for name in VOTERS {
+        let mut node = Node::new(program, home, name, module)?;
+        node.join(&Vec::from_iter(nodes.iter().map(|peer| peer.cluster)));
+        VOTERS.iter().for_each(|voter| node.flag("--voter", voter));
+        node.start()?;
+        node.ready()?;
+        nodes.push(node);
+    }
+    Ok(nodes)
+}
+
+fn kill_while_holding(nodes: &mut [Node], holder: usize) -> Result<()> {
+    let mut client = TcpStream::connect(nodes[holder].http)?;
+    client.write_all(b"GET /hold/seats HTTP/1.1\r\nhost: upgrade\r\n\r\n")?;
+    // The last increment's hold may still be listed at first.
+    nodes.iter().try_for_each(|node| until(node, "list the hold", || has_lasting_hold(node)))?;
+    nodes[holder].kill()
+}
+
+fn check_receipt(nodes: &[Node]) -> Result<()> {
+    for node in nodes {
         ensure!(call(node, "/once/order-1")? == "false", "{} has lost the receipt", node.name);
     }
-    eprintln!("   old voters refused locks; {count} increments, a receipt and a hold survived a rollback");
     Ok(())
 }
 

@@ -15,16 +15,16 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
-/// The releases that must upgrade to this build: the first one, the first with rich documents, and the first with claims,
-/// files and the log archive.
-const RELEASES: [&str; 3] = ["3bec7056", "74d8e197", "2f149aeb"];
+/// The releases that must upgrade to this build: the first one, the first with rich documents, the first with claims,
+/// files and the log archive, and 0.2.2, which has locks and jobs.
+const RELEASES: [&str; 4] = ["3bec7056", "74d8e197", "2f149aeb", "4f5c306a"];
 /// The last build with schema 0.
 const PRERELEASE: &str = "57b55d5";
 
 /// Options of `cargo xtask upgrade`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// The program that the cluster begins with, and that builds the guest [default: commits 3bec7056, 74d8e197 and 2f149aeb in turn].
+    /// The program that the cluster begins with, and that builds the guest [default: commits 3bec7056, 74d8e197, 2f149aeb and 4f5c306a in turn].
     old: Option<PathBuf>,
     /// The program that replaces it [default: that of this checkout].
     new: Option<PathBuf>,
