@@ -101,6 +101,8 @@ pub struct Cluster {
     looking: Option<u64>,
     /// The state transfer that this node receives.
     transfer: Option<Transfer>,
+    /// The last request that was made before the datastore answered a step of a transfer.
+    last_request_before_step: u64,
     /// Batches that are on their way into the log, by request.
     ingests: BTreeMap<u64, Ingest>,
     awaited: BTreeMap<Origin, Awaited>,
@@ -149,6 +151,7 @@ impl Cluster {
             missing: Missing::default(),
             aliases: Aliases::default(),
             transfer: None,
+            last_request_before_step: 0,
             ingests: BTreeMap::new(),
             awaited: BTreeMap::new(),
             copies: Copies::default(),
@@ -283,7 +286,7 @@ impl Cluster {
                 // This corrects what was missed or rolled back, too.
                 self.own = vector;
                 if self.looking.take_if(|looking| *looking == request).is_some() {
-                    self.look_at_transfer(transfer);
+                    self.look_at_transfer(request, transfer);
                     self.round(fx);
                 } else {
                     self.state_taken(request, Ok(transfer), fx);

@@ -25,7 +25,7 @@ pub(super) struct Transfer {
     pub(super) is_next: bool,
     /// Where a page was asked for last.
     pub(super) sender: Option<LinkId>,
-    /// Whose page the replica was given last.
+    /// Whose page the replica has taken last, or is taking. None if that is not known.
     giver: Option<LinkId>,
     /// The peer whose rows differ from ours. While it is there no other is asked, who may have the same as we.
     differs: Option<LinkId>,
@@ -90,8 +90,10 @@ impl Cluster {
     }
 
     /// The replica says what transfer it has: it may have begun one, because it has lost rows, or abandoned one.
-    pub(super) fn look_at_transfer(&mut self, state: Option<TransferState>) {
+    /// `request` is the number of the read, which runs beside the steps of the transfer and may be older than the last one.
+    pub(super) fn look_at_transfer(&mut self, request: u64, state: Option<TransferState>) {
         match (&self.transfer, state) {
+            _ if request <= self.last_request_before_step => {}
             (Some(transfer), _) if transfer.taking.is_some() => {}
             (Some(transfer), Some(state)) if transfer.has_begun && transfer.state == state => {}
             (before, Some(state)) => {
@@ -116,8 +118,8 @@ impl Cluster {
             return;
         };
         // The batches that a page waits for may have gone with its sender, for good: another page takes its place.
-        let is_orphan =
-            transfer.state.waits && transfer.giver.is_some_and(|link| !self.links.contains_key(&link));
+        let has_giver = transfer.giver.is_some_and(|link| self.links.contains_key(&link));
+        let is_orphan = transfer.state.waits && !has_giver;
         if transfer.state.finishing && !is_orphan {
             transfer.taking = Some(request);
             return fx.push(Effect::Ask { request, ask: Ask::FinishTransfer });
@@ -217,6 +219,9 @@ impl Cluster {
         let taken = |transfer: &&mut Transfer| transfer.taking == Some(request);
         let Some(transfer) = self.transfer.as_mut().filter(taken) else { return };
         transfer.taking = None;
+        if outcome.is_ok() {
+            self.last_request_before_step = self.last_request;
+        }
         self.comparison.forget();
         // The datastore drops what waits when it turns to other rows.
         self.received = VersionVector::default();
@@ -245,6 +250,8 @@ impl Cluster {
             }
             Err(reason) => {
                 self.meter.stalls(self.now);
+                // The replica may still have the page that this one was to replace.
+                transfer.giver = None;
                 let sender = transfer.sender;
                 fx.push(Effect::Report(Report::IngestFailed { reason }));
                 if transfer.differs.is_some() && transfer.state.from.is_empty() {

@@ -304,6 +304,50 @@ fn a_page_that_waits_for_batches_of_a_sender_that_is_gone_is_asked_of_another() 
     assert_eq!((link, &from[..]), (2, &b"k"[..]));
 }
 
+/// A node whose second page waits for batches of its sender on link 1. It has another peer on link 2.
+fn waiting() -> Node {
+    let (mut node, id) = begun();
+    node.ready(2, 3, &[(2, 5)]);
+    let request = taking(&node.frame(1, state(id, Some("page")))).unwrap();
+    node.state = Some(TransferState { waits: true, ..place("k", true) });
+    let request = finishing(&node.step(taken(request, node.state.clone()))).unwrap();
+    node.step(taken(request, node.state.clone()));
+    node
+}
+
+#[test]
+fn a_waiting_page_is_asked_for_again_if_its_replacement_cannot_be_taken() {
+    let mut node = waiting();
+    let (link, id, ..) = asked(&node.step(Event::LinkDown { link: LinkId(1) })).unwrap();
+    let request = taking(&node.frame(link, state(id, Some("page")))).unwrap();
+    node.failed(request, "the rows are being verified");
+    let (link, _, from, _) = (0..10).find_map(|_| asked(&node.round())).unwrap();
+    assert_eq!((link, &from[..]), (2, &b"k"[..]));
+}
+
+#[test]
+fn a_waiting_page_of_an_unknown_sender_is_asked_for_again() {
+    let mut node = Node::new(1, Config::default());
+    node.ready(1, 2, &[]);
+    node.state = Some(TransferState { waits: true, ..place("k", true) });
+    assert_eq!(asked(&node.round()).unwrap().2, "k");
+}
+
+#[test]
+fn a_slow_read_of_the_progress_does_not_undo_a_later_step() {
+    let (mut node, id) = behind();
+    let read = loop {
+        node.now = node.now.max(node.core.wake());
+        if let Some(Effect::Read { request, read: Read::Progress }) = node.step(Event::Timer).pop() {
+            break request;
+        }
+    };
+    let request = taking(&node.frame(1, state(id, Some("page")))).unwrap();
+    let (_, id, ..) = asked(&node.step(taken(request, Some(place("k", false))))).unwrap();
+    node.step(taken(read, None));
+    assert!(taking(&node.frame(1, state(id, Some("page")))).is_some(), "the transfer was forgotten");
+}
+
 fn digesting(effects: &[Effect]) -> Option<u64> {
     effects.iter().find_map(|effect| match effect {
         Effect::Read { request, read: Read::Digest } => Some(*request),

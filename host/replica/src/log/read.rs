@@ -13,7 +13,7 @@ use numax_store::{Disk, DiskError, DiskFile};
 use super::{
     frame::{self, FRAME_HEAD, Parsed},
     index::Index,
-    record::{self, Record},
+    record::{self, Record, Source},
     segment::Segment,
 };
 use crate::error::{CoreError, LogError};
@@ -224,11 +224,14 @@ impl LogReader {
     pub(crate) fn batches_from(&self, cursor: Option<u64>, max_bytes: usize) -> Result<LogPage, LogError> {
         let first = || self.first().map_or(0, |first| first.start);
         let from = cursor.unwrap_or_else(first);
-        self.page(from, &VersionVector::new(), max_bytes)
+        self.page(from, max_bytes, |_, _| true)
     }
 
     /// Batches that `vector` lacks, in an order in which they can be applied, and where to go on. `known` is what is known
     /// here.
+    ///
+    /// An abandoned state transfer leaves batches in the log that `known` does not cover, and they are skipped. A peer cannot ask
+    /// to omit them, so they could fill the first page of every request and hide the batches that it lacks.
     pub(crate) fn batches_after(
         &self,
         vector: &VersionVector,
@@ -240,7 +243,8 @@ impl LogReader {
             Some(at) => at,
             None => self.begin(vector, known)?,
         };
-        self.page(from, vector, max_bytes)
+        let is_abandoned = |dot, source| source == Source::Transfer && !known.covers(dot);
+        self.page(from, max_bytes, |dot, source| !vector.covers(dot) && !is_abandoned(dot, source))
     }
 
     /// The same for this datastore itself: hands over what `vector` lacks of `known`, also what may not leave yet, until
@@ -264,11 +268,16 @@ impl LogReader {
         result
     }
 
-    fn page(&self, from: u64, vector: &VersionVector, max_bytes: usize) -> Result<LogPage, LogError> {
+    fn page(
+        &self,
+        from: u64,
+        max_bytes: usize,
+        is_wanted: impl Fn(Dot, Source) -> bool,
+    ) -> Result<LogPage, LogError> {
         let (mut batches, mut bytes) = (Vec::new(), 0);
         let next = self.read(from, self.readable.load(Ordering::Acquire), |end, record| {
             if let Some(batch) = record.batch
-                && BatchHeader::peek(&batch).is_ok_and(|header| !vector.covers(header.dot()))
+                && BatchHeader::peek(&batch).is_ok_and(|header| is_wanted(header.dot(), record.source))
             {
                 bytes += batch.len();
                 batches.push(batch);

@@ -408,6 +408,22 @@ fn an_abandoned_transfer_leaves_nothing() {
 }
 
 #[test]
+fn the_batches_of_an_abandoned_transfer_are_not_sent_to_peers() {
+    let [mut old, mut new] = [1, 2].map(Node::new);
+    write(&mut old, 0, 40);
+    new.take_page(&mut old, 600);
+    let late = old.commit(|draft| draft.set_remove(&key("s"), b"1").unwrap());
+    assert_eq!(new.ingest(vec![late.bytes.clone()]).applied, 1);
+    new.core.abandon_transfer();
+    let own = new.commit(|draft| draft.counter_increment(&key("n"), 1).unwrap());
+
+    assert_eq!(new.log(), [late.bytes.clone(), own.bytes.clone()]);
+    // A page has one batch. The cursor makes the read begin before the abandoned one.
+    let page = new.core.batches_after(&VersionVector::new(), Some(0), 1).unwrap();
+    assert_eq!(page.batches, std::slice::from_ref(&own.bytes));
+}
+
+#[test]
 fn a_transfer_keeps_any_log_for_as_long_as_it_progresses() {
     let mut old = Node::new(1);
     let mut new = Node::with(CoreConfig {
