@@ -51,7 +51,8 @@ impl Mesh {
             let mut command = product.server(home.path());
             command.arg(&wasm).args(["--data", &name, "--node-name", &name, "--http", &http.to_string()]);
             command.args(["--listen", &listen.to_string(), "--transport", "quic"]).args(flags);
-            for other in numbers.clone() {
+            // The first node names no peer, or it would not start before the second.
+            for other in numbers.start..=number {
                 let flag = if other == number { "--advertise" } else { "--peer" };
                 command.args([flag, &relay.addresses()[other].to_string()]);
             }

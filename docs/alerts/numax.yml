@@ -97,7 +97,7 @@ groups:
           description: Check that the nodes' clocks agree, then check the network and the load.
 
       - alert: NumaxMemberGone
-        expr: numax_members{state="dead"} > 0
+        expr: numax_members{state=~"dead|left"} > 0
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -1996,7 +1996,7 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/ClusterNode'
-          description: All known nodes, including this one. Nodes with a problem come first and those that have left last, then by name.
+          description: All members, including this node and those that are down. Nodes with a problem come first, then by name.
     ClusterNode:
       type: object
       description: One node. A node that runs an older version, or has no link with this one, reports nothing about itself.
@@ -3473,7 +3473,7 @@ components:
         nodes:
           type: integer
           format: int64
-          description: The number of nodes that have not left, including this one.
+          description: The number of members, including this node and those that are down.
           minimum: 0
         ops_per_s:
           type: number

@@ -11,10 +11,10 @@ impl NodeConfig {
         !self.peers.value.is_empty() || self.discovery.value.iter().any(|mode| *mode != DiscoveryMode::Static)
     }
 
-    /// Whether the node is part of a cluster: it listens for others, or looks for them.
+    /// Whether the node is part of a cluster: it listens for others, looks for them, or has the datastore of a member.
     #[must_use]
     pub fn clustered(&self) -> bool {
-        self.listen.value.is_some() || self.seeks_peers()
+        self.listen.value.is_some() || self.seeks_peers() || self.is_member
     }
 
     /// The certificate, key and authority that the settings name.

@@ -106,6 +106,10 @@ macro_rules! settings {
             pub compiler: Option<PathBuf>,
             /// The node is there for one command, and so needs no pool of instances.
             pub one_command: bool,
+            /// The datastore belongs to a cluster, so the node runs in it even if no setting says so. The program finds that out.
+            pub is_member: bool,
+            /// The node runs until it is stopped, and not only for commands. Its peers miss it when it is down.
+            pub is_server: bool,
             /// Those of the modules that are to run, which need not be the file's: see [`ModuleConfig::guarantees`].
             pub guarantees: std::collections::BTreeMap<String, numax_runtime::Guarantee>,
             /// What the file has come to say while the node runs, and is not in force.
@@ -146,6 +150,8 @@ macro_rules! settings {
                     http_front: None,
                     compiler: None,
                     one_command: false,
+                    is_member: false,
+                    is_server: false,
                     guarantees: Default::default(),
                     pending: Vec::new(),
                     warnings: Vec::new(),

@@ -57,9 +57,9 @@ pub(crate) fn render(cluster: &ClusterFacts) -> Markup {
     }
 }
 
-/// Places the nodes that have not left, starting with this node at the top. The keys are node ids.
+/// Places the nodes, starting with this node at the top. The keys are node ids.
 fn place(cluster: &ClusterFacts) -> BTreeMap<&str, Placed<'_>> {
-    let mut nodes = Vec::from_iter(cluster.nodes.iter().filter(|node| node.state != "left"));
+    let mut nodes: Vec<_> = cluster.nodes.iter().collect();
     nodes.sort_by_key(|node| (!node.is_self, &node.name, &node.id));
     let (first_angle, radius_x, radius_y) = match nodes.len() {
         1 => (0.0, 0.0, 0.0),

@@ -39,6 +39,8 @@ pub(crate) enum Request {
     Named(String),
     /// Returns what the peer has recorded about the nodes with these ids.
     Recorded(Vec<String>),
+    /// Tells the peer that the sender is a server, although it has no listener.
+    IsServer,
 }
 
 /// The messages that the cluster's task has to send.

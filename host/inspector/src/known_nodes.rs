@@ -1,7 +1,7 @@
 //! The names and addresses of the nodes that this node has seen, stored in the datastore folder.
 //!
-//! The member list is only in memory and drops a lost node after a day. Commands must still find that node by its name.
-//! Membership and replication never read this file.
+//! The member list is only in memory and drops a lost node after a day. The status must still report that node, and commands
+//! must find it by its name. A node whose settings name no peer dials these addresses.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -26,7 +26,7 @@ const MAX_NODES: usize = 1_000;
 /// What is recorded about one node.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Entry {
-    /// Its configured name.
+    /// Its configured name. It stays if the node later runs without one, as a command on its datastore does.
     pub name: String,
     /// Where it was reached. They stay if the node later runs without a listener, as a command on its datastore does.
     pub addresses: Vec<String>,
@@ -34,14 +34,21 @@ pub struct Entry {
     seen_ms: u64,
     /// Whether membership has reported the node, and its last news was not an orderly stop.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    is_present: bool,
+    pub(crate) is_present: bool,
+    /// Whether the node has run as a server without a listener. Nothing else tells such a member from a command.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_server: bool,
 }
 
 impl Entry {
-    /// Whether the node may have batches that no other node has. That is false only for a node without a listener that has stopped
-    /// in order, such as a finished command, because it has handed its batches to its peers.
+    /// Whether the node is a member, and may have batches that no other node has. That is false only for a finished command: a node
+    /// that has stopped in order, and was never a server. It has handed its batches to its peers.
     pub fn serves(&self) -> bool {
-        self.is_present || !self.addresses.is_empty()
+        self.is_present || self.was_server()
+    }
+
+    fn was_server(&self) -> bool {
+        self.is_server || !self.addresses.is_empty()
     }
 
     /// The entry with the lowest is dropped first. Age alone would drop the stable members, of which membership has no news. The
@@ -106,7 +113,13 @@ impl KnownNodes {
             if let Ok(id) = id.parse() {
                 // Another machine's clock may be ahead, and this node has not met the member since the restore.
                 let seen_ms = seen_ms.min(self.loaded_ms);
-                self.nodes.lock().entry(id).or_insert(Entry { name, addresses, seen_ms, is_present: true });
+                self.nodes.lock().entry(id).or_insert(Entry {
+                    name,
+                    addresses,
+                    seen_ms,
+                    is_present: true,
+                    is_server: false,
+                });
             }
         }
         if members.is_empty() { Ok(()) } else { state_file::write(&self.file, &self.stored()) }
@@ -121,6 +134,11 @@ impl KnownNodes {
         net.is_retired(id) || !net.is_revoked(id) && self.revoked.lock().contains(&id)
     }
 
+    /// Whether the node was revoked or retired when the file was read. For a node whose network has not started yet.
+    pub fn was_revoked(&self, id: NodeId) -> bool {
+        self.revoked.lock().contains(&id)
+    }
+
     /// Whether there are other nodes, and every one of them is retired.
     pub fn are_all_retired(&self, net: &NetHandle) -> bool {
         let nodes = self.nodes.lock();
@@ -132,34 +150,45 @@ impl KnownNodes {
     pub fn note(&self, id: NodeId, name: &str, addresses: &[String], has_left: bool) {
         self.revoked.lock().remove(&id);
         let mut nodes = self.nodes.lock();
-        let earlier = nodes.get(&id).filter(|_| addresses.is_empty());
-        let addresses = earlier.map_or(addresses, |old| &old.addresses).to_vec();
-        let entry = Entry {
-            name: name.to_owned(),
-            addresses: addresses.clone(),
-            seen_ms: now_ms(),
-            is_present: !has_left,
-        };
+        let old = nodes.get(&id).cloned();
+        let entry = nodes.entry(id).or_default();
+        if !name.is_empty() {
+            name.clone_into(&mut entry.name);
+        }
+        if !addresses.is_empty() {
+            entry.addresses = addresses.to_vec();
+        }
+        entry.seen_ms = now_ms();
+        entry.is_present = !has_left;
         // A restore asks whether two nodes have met since one of them started.
         let is_news = |old: Entry| {
-            old.name != name
-                || old.addresses != addresses
-                || old.is_present == has_left
+            old.name != entry.name
+                || old.addresses != entry.addresses
+                || old.is_present != entry.is_present
                 || old.seen_ms < self.loaded_ms
         };
-        if nodes.insert(id, entry).is_none_or(is_news) {
+        if old.is_none_or(is_news) {
             self.changed.notify_one();
         }
         evict(&mut nodes);
     }
 
-    /// Records that a node is a finished command, if the latest of all entries for it says so, and none has an address.
+    /// Records that a linked node is a server, and so stays a member when it stops.
+    pub(crate) fn note_server(&self, id: NodeId) {
+        let mut nodes = self.nodes.lock();
+        let entry = nodes.entry(id).or_insert_with(|| Entry { is_present: true, ..Entry::default() });
+        if !std::mem::replace(&mut entry.is_server, true) {
+            self.changed.notify_one();
+        }
+    }
+
+    /// Records that a node is a finished command, if the latest of all entries for it says so, and none is that of a server.
     pub(crate) fn note_if_finished(&self, id: NodeId, of_peers: &[&Entry]) {
         let mut nodes = self.nodes.lock();
         let entries = of_peers.iter().copied().chain(nodes.get(&id));
-        let has_listener = entries.clone().any(|entry| !entry.addresses.is_empty());
+        let was_server = entries.clone().any(Entry::was_server);
         let latest = entries.max_by_key(|entry| (entry.seen_ms, entry.is_present));
-        if let Some(Entry { name, seen_ms, .. }) = latest.filter(|it| !has_listener && !it.serves()) {
+        if let Some(Entry { name, seen_ms, .. }) = latest.filter(|it| !was_server && !it.serves()) {
             // A peer's clock may be ahead.
             let entry = Entry { name: printable(name), seen_ms: now_ms().min(*seen_ms), ..Entry::default() };
             nodes.insert(id, entry);
@@ -220,6 +249,20 @@ mod tests {
             [true, false, true]
         );
         assert!(serves(&[], true), "a command has run on the datastore of a member");
+    }
+
+    #[test]
+    fn a_server_without_a_listener_keeps_its_name_and_serves_after_it_has_left() {
+        let folder = tempfile::tempdir().unwrap();
+        let known = KnownNodes::load(folder.path());
+        let node = NodeId([1; 32]);
+        known.note_server(node);
+        known.note(node, "till", &[], false);
+        known.note(node, "", &[], true);
+        state_file::write(&known.file, &known.stored()).unwrap();
+        let entry = &KnownNodes::load(folder.path()).all()[&node];
+        assert!(entry.serves());
+        assert_eq!(entry.name, "till");
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //! writes of a node that retires.
 //!
 //! Replication does not depend on any of this. Nothing is sent unless somebody watches or retires a node, rows are known to differ,
-//! an interrupted upload has left rows, or the disk is full.
+//! an interrupted upload has left rows, the disk is full, or a server without a listener connects.
 //!
 //! The node gives an [`Inspector`] plain handles ([`Sources`]). The cluster's task passes it the messages of peers, and sends those
 //! that come out of [`Outgoing`]. The crate also holds what reports are made from: the node's [`Throughput`], and the
@@ -15,6 +15,7 @@ mod catch_up;
 mod findings;
 mod former;
 mod known_nodes;
+mod members;
 mod names;
 mod pair;
 mod report;
@@ -38,7 +39,7 @@ use numax_introspect::meters::ClusterMeters;
 use numax_introspect::views::{Comparison, Convergence, ModuleVersion, NotCompared};
 use numax_net::NetHandle;
 use numax_replica::Replica;
-use numax_runtime::{Bus, PeerState};
+use numax_runtime::{Bus, PeerView};
 use numax_wire::Message;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -49,6 +50,7 @@ use calls::{Calls, Request};
 use findings::Findings;
 pub use former::{Sighting, sightings};
 pub use known_nodes::{KnownNodes, nodes_known_to};
+pub use members::{advice_for_down, is_down};
 pub use names::Names;
 use pair::Outcome;
 pub use report::Report;
@@ -74,6 +76,10 @@ const UNKNOWN_REQUEST: &str = "its numax does not know this request";
 pub struct Sources {
     /// The node's configured name.
     pub name: String,
+    /// Whether it runs until it is stopped, and not only for commands.
+    pub is_server: bool,
+    /// Whether it has no voter list.
+    pub lacks_voters: bool,
     /// Its open datastore.
     pub replica: Replica,
     /// Its links.
@@ -117,6 +123,8 @@ struct State {
     history_start_ms: u64,
     findings: Findings,
     last: Option<Comparison>,
+    /// The members that the last comparison left out. They are kept apart from it, so that a retired one can be dropped.
+    not_compared: BTreeMap<NodeId, NotCompared>,
     is_rechecking: bool,
     next_recheck: Option<Instant>,
 }
@@ -180,6 +188,7 @@ impl Inspector {
                 .filter_map(|(id, peer)| Some((id, (peer.lag?.as_millis() as u64, peer.lacks?))))
                 .collect(),
             findings,
+            lacks_voters: self.node.lacks_voters,
             history_start_ms: Some(self.state.lock().history_start_ms),
             ..Report::local(Some(&self.node.replica), &self.node.throughput)
         };
@@ -193,8 +202,11 @@ impl Inspector {
     pub async fn convergence(self: &Arc<Self>) -> Convergence {
         let of_peers = self.reports().await.values().flat_map(|report| report.findings.clone()).collect();
         let comparing = *self.comparing.borrow();
-        let state = self.state.lock();
-        Convergence { comparing, last: state.last.clone(), findings: state.findings.merged(of_peers) }
+        let mut state = self.state.lock();
+        state.not_compared.retain(|member, _| !self.is_retired(*member));
+        let not_compared = state.not_compared.values().cloned().collect();
+        let last = state.last.clone().map(|last| Comparison { not_compared, ..last });
+        Convergence { comparing, last, findings: state.findings.merged(of_peers) }
     }
 
     /// Counts only this node's own findings, so it asks no peer.
@@ -215,8 +227,7 @@ impl Inspector {
         if !is_running {
             let this = self.clone();
             numax_tasks::spawn(async move {
-                let comparison = this.compare_with_all().await;
-                this.state.lock().last = Some(comparison);
+                this.compare_with_all().await;
                 this.comparing.send_replace(false);
             });
         }
@@ -224,11 +235,21 @@ impl Inspector {
         let _ = ended.changed().await;
     }
 
-    async fn compare_with_all(&self) -> Comparison {
-        let (began, names) = (Instant::now(), self.names());
-        let members = self.node.bus.peers().into_iter().filter(|peer| peer.state != PeerState::Left);
-        let polls = join_all(members.map(|peer| async move { (peer.id, self.poll(peer.id).await) })).await;
-        let (mut total, mut outcomes) = (Comparison::default(), Vec::new());
+    /// Compares with every member, and stores the result.
+    async fn compare_with_all(&self) {
+        let began = Instant::now();
+        let names = self.names().with_former(Some(&self.node.known_nodes));
+        let poll = |member: PeerView| async move {
+            let polled = match is_down(&member) {
+                true => Err(format!("it is down; {}", advice_for_down(member.id))),
+                false => self.poll(member.id).await,
+            };
+            (member.id, polled)
+        };
+        let polls = join_all(self.members().into_iter().map(poll)).await;
+        let mut total = Comparison::default();
+        let mut outcomes = Vec::new();
+        let mut not_compared = BTreeMap::new();
         for (peer, polled) in polls {
             let outcome = match polled {
                 Ok(()) => self.compare_with(peer).await,
@@ -236,7 +257,9 @@ impl Inspector {
             };
             match outcome {
                 Ok(outcome) => outcomes.push((peer, outcome)),
-                Err(reason) => total.not_compared.push(NotCompared { name: names.of(peer), reason }),
+                Err(reason) => {
+                    not_compared.insert(peer, NotCompared { name: names.of(peer), reason });
+                }
             }
         }
         for (peer, outcome) in outcomes {
@@ -247,7 +270,10 @@ impl Inspector {
             total.compared.push(names.of(peer));
         }
         total.compared.sort();
-        Comparison { ended_ms: now_ms(), took_ms: began.elapsed().as_millis() as u64, ..total }
+        let mut state = self.state.lock();
+        state.last =
+            Some(Comparison { ended_ms: now_ms(), took_ms: began.elapsed().as_millis() as u64, ..total });
+        state.not_compared = not_compared;
     }
 
     async fn compare_with(&self, peer: NodeId) -> Result<Outcome, String> {
@@ -327,6 +353,10 @@ impl Inspector {
             Request::Heads => Ok(json!(self.own_heads().await?)),
             Request::Named(text) => Ok(json!(self.named(&text))),
             Request::Recorded(ids) => Ok(json!(self.recorded(&ids))),
+            Request::IsServer => {
+                self.node.known_nodes.note_server(peer);
+                Ok(Value::Null)
+            }
             Request::Stores(batches) => self.stores(&batches).await.map(Value::Bool),
         }
     }
@@ -342,17 +372,6 @@ impl Inspector {
     /// Drops the findings about a node that is no longer a member.
     pub fn forget_member(&self, peer: NodeId) {
         self.state.lock().findings.forget(peer);
-    }
-
-    /// Drops a retired node from the last comparison, whose result would otherwise keep showing it as a problem.
-    pub fn forget_retired(&self, peer: NodeId) {
-        self.forget_member(peer);
-        let name = self.names().with_former(Some(&self.node.known_nodes)).of(peer);
-        if let Some(last) = &mut self.state.lock().last
-            && let Some(at) = last.not_compared.iter().position(|member| member.name == name)
-        {
-            last.not_compared.remove(at);
-        }
     }
 
     /// Records which rows differ on a peer. Healing destroys that evidence, so it waits for this.

@@ -44,6 +44,8 @@ pub struct Report {
     /// The node can undo nothing before this time, in Unix milliseconds. It is 0 until the node has notes of undos to clean up.
     /// Older versions do not send it, and read only the notes that hold keys.
     pub history_start_ms: Option<u64>,
+    /// Whether the node has no voter list. Older versions do not send it.
+    pub lacks_voters: bool,
     /// How far that clock is ahead of this node's. The receiver computes it.
     #[serde(skip)]
     pub clock_offset_ms: Option<i64>,

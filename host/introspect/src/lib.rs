@@ -74,7 +74,7 @@ pub trait RuntimeIntrospection: Send + Sync + 'static {
     /// the peers' reports.
     async fn diagnose(&self) -> NodeFacts;
 
-    /// The other members of the cluster that it knows, without their builds.
+    /// The other members of the cluster, including those that are down, without their builds.
     fn members(&self) -> Vec<MemberFacts>;
 
     /// Like [`members`](Self::members), but with the builds that they report. Asks them as [`cluster`](Self::cluster) does.

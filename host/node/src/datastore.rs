@@ -2,18 +2,22 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use numax_config::{self as config, NodeConfig};
 use numax_crdt::NodeId;
 use numax_net::ClusterName;
 use numax_os::files::Space;
-use numax_replica::{CoreConfig, Durability, OpenError, Replica, ReplicaConfig};
+use numax_replica::{CoreConfig, Durability, Health, OpenError, Replica, ReplicaConfig, Trouble};
 use numax_runtime::Deterministic;
 use numax_store::Engine;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OnceCell};
 
 use crate::NodeError;
+
+/// How often the health of the log is checked. Waiting for a change of it would wake a task at every commit.
+const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A datastore that may not be open yet.
 #[derive(Debug)]
@@ -111,6 +115,18 @@ impl Datastore {
         })
     }
 
+    /// Waits until the log has failed and the disk has room. A restart on a full disk could fail again, and would end the reads
+    /// that still work.
+    pub(crate) async fn needs_restart(&self) {
+        self.wait().await;
+        let has_failed = |open: &Open| {
+            open.replica.health() != Health::Ok && open.replica.trouble() != Some(Trouble::DiskFull)
+        };
+        while !self.opened().is_some_and(has_failed) {
+            tokio::time::sleep(HEALTH_INTERVAL).await;
+        }
+    }
+
     /// What is open, if anything.
     pub(crate) fn opened(&self) -> Option<&Open> {
         self.open.get()
@@ -202,7 +218,6 @@ fn warn_of_faults(engine: Engine, disk: u64, path: &std::path::Path) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::time::Duration;
 
     #[tokio::test]
     async fn it_is_opened_even_if_who_asked_gives_up() {

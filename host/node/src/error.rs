@@ -35,6 +35,15 @@ pub enum NodeError {
     /// Settings that cannot work together, or here.
     #[error("{0}")]
     Setting(String),
+    /// An empty node has not reached its cluster.
+    #[error(
+        "this node has no data yet, and none of its peers responds; start another member, or check the addresses and the \
+         firewall. The first node of a new cluster needs no --peer"
+    )]
+    NoPeer,
+    /// The log cannot be written any more, for this reason.
+    #[error("the node has stopped because its log has failed: {0}; check the disk, and start the node again")]
+    LogFailed(String),
     /// The cluster's sockets.
     #[error(transparent)]
     Net(#[from] NetError),

@@ -44,6 +44,7 @@ pub use cluster::ClusterAddress;
 pub use error::NodeError;
 pub use identity::cluster_id::cluster_of;
 pub use modules::Modules;
+pub use network::membership::is_member;
 pub use node::Node;
 pub use numax_config as config;
 pub use numax_inspector::nodes_known_to;

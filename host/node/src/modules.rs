@@ -147,6 +147,21 @@ impl Host for Node {
         members.map(|(id, entry)| member(id, entry.name)).collect()
     }
 
+    fn lacks_voters(&self) -> bool {
+        Node::lacks_voters(self)
+    }
+
+    async fn peers_without_voters(&self) -> Vec<String> {
+        let Some(inspector) = self.inspector() else { return Vec::new() };
+        let reports = inspector.reports().await;
+        let names = self.names()();
+        reports
+            .into_iter()
+            .filter(|(_, report)| report.lacks_voters)
+            .map(|(peer, _)| names.of(peer))
+            .collect()
+    }
+
     fn rates_of(&self, module: &str) -> (f64, f64) {
         let rates = self.throughput.rates_of(module);
         (rates.requests_per_s, rates.cpu_share)

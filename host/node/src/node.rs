@@ -12,8 +12,8 @@ use numax_jobs::JobName;
 use numax_jobs_driver::Jobs;
 use numax_os::files::Space;
 use numax_os::ports::{OwnPort, Protocol};
-use numax_replica::{OpenError, Replica};
-use numax_runtime::{Backend, Bus, ClusterHold, CopiesConfig, Deterministic};
+use numax_replica::{Health, OpenError, Replica};
+use numax_runtime::{Backend, Bus, ClusterHold, CopiesConfig, Deterministic, PeerView};
 use numax_snapshots::Manifest;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
@@ -38,6 +38,9 @@ use crate::views::values::Explorer;
 /// The longest time that a stopping node waits for peers to have its writes. A peer that missed a push fetches it within
 /// about a second, and one that is not connected dials about every 3 s.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How long an empty node waits for its first peer before it says so. A node dials its peers about every 3 s.
+const FIRST_PEER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A running node. Clones are the same node.
 #[derive(Clone)]
@@ -102,20 +105,13 @@ impl Node {
                 if !config.voters.value.is_empty() {
                     claims.start(None).await?;
                 }
-                if numax_net::join::first_peers(datastore.path()).is_ok_and(|peers| !peers.is_empty()) {
-                    tracing::warn!(
-                        "this node has joined a cluster, but runs alone because it has no --listen or --peer"
-                    );
-                }
                 None
             }
         };
         crate::jobs::start(&jobs, &datastore, cluster.as_ref(), &claims);
         let mut added_peers = None;
         if let Some(cluster) = &cluster {
-            let added = AddedPeers::load(datastore.path()).map_err(|error| {
-                NodeError::Setting(format!("{error}; repair the file, or delete it and add the peers again"))
-            })?;
+            let added = AddedPeers::load(datastore.path())?;
             cluster.net.discover(added.discovery());
             added_peers = Some(Arc::new(added));
             archiver.follow_retirements(&cluster.inspector);
@@ -231,6 +227,42 @@ impl Node {
     /// Whether modules may start: a node that begins empty fetches what its peers have before.
     pub(crate) fn is_caught_up(&self) -> bool {
         self.cluster.as_ref().is_none_or(|cluster| cluster.is_caught_up())
+    }
+
+    /// Waits until a node that began empty has fetched what its peers have.
+    ///
+    /// # Errors
+    /// No peer has responded for 10 s. The node itself keeps waiting.
+    pub async fn wait_for_data(&self) -> Result<(), NodeError> {
+        match &self.cluster {
+            Some(cluster) if !cluster.catches_up_within(FIRST_PEER_TIMEOUT).await => Err(NodeError::NoPeer),
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) fn waits_for_first_peer(&self) -> bool {
+        self.cluster.as_ref().is_some_and(|cluster| cluster.waits_for_first_peer())
+    }
+
+    /// Waits until the log has failed and a restart can bring it back.
+    pub async fn needs_restart(&self) {
+        self.datastore.needs_restart().await;
+    }
+
+    /// Checks that the log has not failed.
+    ///
+    /// # Errors
+    /// The log has failed, so the datastore refuses writes until the node is restarted.
+    pub fn check_log(&self) -> Result<(), NodeError> {
+        match self.opened_replica().map(Replica::health) {
+            Some(Health::ReadOnly(reason)) => Err(NodeError::LogFailed(reason)),
+            Some(Health::Ok) | None => Ok(()),
+        }
+    }
+
+    /// Whether claims and cluster locks fail on this node, because it has no voter list.
+    pub(crate) fn lacks_voters(&self) -> bool {
+        self.claims.lacks_voters()
     }
 
     /// Whether a restarted node still waits for what its peers wrote meanwhile. Its modules run, but it is not ready.
@@ -361,6 +393,11 @@ impl Node {
 
     pub(crate) fn known_nodes(&self) -> Option<&Arc<KnownNodes>> {
         self.inspector().map(|inspector| inspector.known_nodes())
+    }
+
+    /// The other members, including those that are down. Empty outside a cluster.
+    pub(crate) fn members(&self) -> Vec<PeerView> {
+        self.inspector().map(|inspector| inspector.members()).unwrap_or_default()
     }
 
     /// The replica, if the datastore is open.

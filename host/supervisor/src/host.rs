@@ -42,6 +42,12 @@ pub trait Host: Backend {
     /// Every node that has been a member. The member list lacks those that have been down since this node started, or for a day.
     fn known_members(&self) -> Vec<KnownMember>;
 
+    /// Whether claims and cluster locks fail on this node, because it has no voter list.
+    fn lacks_voters(&self) -> bool;
+
+    /// The names of the linked peers that report the same.
+    async fn peers_without_voters(&self) -> Vec<String>;
+
     /// A module's recent requests per second, and its share of a core.
     fn rates_of(&self, module: &str) -> (f64, f64);
 }

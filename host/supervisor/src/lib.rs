@@ -19,7 +19,7 @@ pub mod signing;
 mod variables;
 mod yjs;
 
-pub use deployments::{Change, has_uploads, load_command, start_deployed};
+pub use deployments::{Change, has_uploads, load_command, needs_voters, start_deployed};
 pub use host::{Host, HostError};
 pub use modules::problems::of_module;
 pub use modules::{ModuleError, State, Status, Supervisor, audit_log, guarded, load};

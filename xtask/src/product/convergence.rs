@@ -82,6 +82,10 @@ pub fn late_node(bench: &Bench) -> Result<()> {
 pub fn long_absence(bench: &Bench) -> Result<()> {
     let mut nodes = rust_mesh(bench, 2)?;
     let mut wanted = State { visits: 0, languages: vec!["rust".into()] };
+    // An empty node would wait for its peer.
+    nodes[1].visit(5)?;
+    wanted.visits += 5;
+    agree(&nodes.iter().collect::<Vec<_>>(), &wanted)?;
     // Neither side sees the other: both write alone, then meet.
     nodes[1].kill()?;
     for _ in 0..500 {
@@ -95,7 +99,7 @@ pub fn long_absence(bench: &Bench) -> Result<()> {
         wanted.visits += 2;
         nodes[1].visit(2)?;
     }
-    ensure!(nodes[1].state()?.visits == 1000, "a node alone must see its own writes, and only those");
+    ensure!(nodes[1].state()?.visits == 1005, "a node alone must see its own writes, and only those");
     nodes[0].start()?;
     nodes[0].ready()?;
     agree(&nodes.iter().collect::<Vec<_>>(), &wanted)?;

@@ -12,10 +12,15 @@ pub fn other_cluster(bench: &Bench) -> Result<()> {
     let nodes = rust_mesh(bench, 2)?;
     let elsewhere = bench.home.join("elsewhere");
     let mut foreign = Node::new(&bench.numax, &elsewhere, "foreign", bench.rust()?)?;
-    foreign.join(&[nodes[0].cluster]);
+    // It writes before it has a peer, because an empty node would wait for that peer.
     foreign.start()?;
     foreign.ready()?;
     foreign.visit(40)?;
+    foreign.terminate()?;
+    foreign.wait(Duration::from_secs(20))?;
+    foreign.join(&[nodes[0].cluster]);
+    foreign.start()?;
+    foreign.ready()?;
     nodes[0].visit(2)?;
     let wanted = State { visits: 2, languages: vec!["rust".into()] };
     agree(&nodes.iter().collect::<Vec<_>>(), &wanted)?;

@@ -56,7 +56,10 @@ fn refusal(programs: [&Path; 2], folder: &Path, home: &Path) -> Result<()> {
         node.variable("XDG_CACHE_HOME", &home.join("cache"));
         node.join(&Vec::from_iter(nodes.first().map(|first| first.cluster)));
         node.start()?;
-        node.ready()?;
+        // The dialer is empty, and never gets ready without a peer.
+        if nodes.is_empty() {
+            node.ready()?;
+        }
         nodes.push(node);
     }
     let began = Instant::now();

@@ -17,7 +17,7 @@ const [addresses, urls] = [[], []];
 while (addresses.length < 3) addresses.push(`127.0.0.1:${await freePort()}`);
 for (const [index, own] of addresses.entries()) {
   const http = `127.0.0.1:${await freePort()}`;
-  const peers = addresses.filter((address) => address !== own).flatMap((address) => ['--peer', address]);
+  const peers = addresses.slice(0, index).flatMap((address) => ['--peer', address]);
   const args = ['run', '--yjs', '--data', `node-${index}`, '--http', http, '--listen', own, ...peers];
   await new Process(args, index === 2 ? process.env.OLDER_NUMAX : undefined).start();
   urls.push(`ws://${http}`);

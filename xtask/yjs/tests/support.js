@@ -19,7 +19,7 @@ export async function startCluster(count, ...flags) {
   const [addresses, nodes] = [[], []];
   while (addresses.length < count) addresses.push(`127.0.0.1:${await freePort()}`);
   for (const own of addresses) {
-    const peers = addresses.filter((address) => address !== own).flatMap((address) => ['--peer', address]);
+    const peers = addresses.slice(0, nodes.length).flatMap((address) => ['--peer', address]);
     nodes.push(await startNode('--copies', '2', '--listen', own, ...peers, ...flags));
   }
   return nodes;

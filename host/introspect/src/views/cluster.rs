@@ -15,7 +15,7 @@ const BEHIND_MS: u64 = 3_000;
 /// The cluster as one node sees it.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct ClusterFacts {
-    /// All known nodes, including this one. Nodes with a problem come first and those that have left last, then by name.
+    /// All members, including this node and those that are down. Nodes with a problem come first, then by name.
     pub nodes: Vec<ClusterNode>,
     /// The links of this node and of the nodes that report to it. Each pair appears once.
     pub links: Vec<LinkFacts>,

@@ -219,7 +219,11 @@ impl Display for Convergence {
         let mut lines = vec![self.headline().1];
         if let Some(last) = &self.last {
             lines.extend(wrap(&last.summary(), 80));
-            lines.extend(last.not_compared.iter().map(|member| format!("! {member}")));
+            for member in &last.not_compared {
+                for (number, line) in wrap(&member.to_string(), 78).iter().enumerate() {
+                    lines.push(format!("{} {line}", if number == 0 { '!' } else { ' ' }));
+                }
+            }
         }
         for finding in &self.findings {
             lines.extend([String::new(), format!("{}: {}", finding.title(), finding.status())]);

@@ -40,7 +40,7 @@ pub struct Overview {
     pub severity: Severity,
     /// The most urgent fact, such as `1 value differs`, `shop-3 is dead` or `in sync`.
     pub summary: String,
-    /// The number of nodes that have not left, including this one.
+    /// The number of members, including this node and those that are down.
     pub nodes: u64,
     /// How many of them are alive.
     pub alive: u64,
@@ -62,7 +62,7 @@ impl Overview {
         latest: Option<&Sample>,
     ) -> Self {
         let (severity, summary) = summarise(&node, cluster, convergence);
-        let members = || cluster.nodes.iter().filter(|member| member.state != "left");
+        let members = || cluster.nodes.iter();
         let safeguards = node.safeguards();
         let mut problems = node.troubles;
         problems.extend(members().filter(|member| member.state == "alive" && member.is_behind()).map(
@@ -101,9 +101,13 @@ fn summarise(node: &NodeFacts, cluster: &ClusterFacts, convergence: &Convergence
         }
         _ => return (Severity::Error, node.state.to_string()),
     }
-    let members = || cluster.nodes.iter().filter(|member| member.state != "left");
+    let members = || cluster.nodes.iter();
     if let Some(worst) = members().find(|member| member.severity() != Severity::Ok) {
-        let state = if worst.state == "alive" { "behind" } else { &worst.state };
+        let state = match worst.state.as_str() {
+            "alive" => "behind",
+            "left" => "stopped",
+            other => other,
+        };
         return (worst.severity(), format!("{} is {state}", worst.name));
     }
     if !node.troubles.is_empty() {

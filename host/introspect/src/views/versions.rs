@@ -126,10 +126,9 @@ impl ClusterFacts {
         self.nodes.iter().flat_map(ClusterNode::module_names).collect()
     }
 
-    /// The versions of a module on the nodes that have not left. Problems come first.
+    /// The versions of a module on each node. Problems come first.
     pub fn versions_of(&self, module: &str) -> Vec<VersionRow<'_>> {
-        let members = self.nodes.iter().filter(|node| node.state != "left");
-        let mut each = Vec::from_iter(members.map(|node| node.version_of(module)));
+        let mut each: Vec<_> = self.nodes.iter().map(|node| node.version_of(module)).collect();
         each.sort_by(|one, other| (one.severity, &one.nodes).cmp(&(other.severity, &other.nodes)));
         let mut rows = Vec::<VersionRow<'_>>::new();
         for new in each {

@@ -22,7 +22,7 @@ use crate::{
     identity::{FOLDER, node_of_certificate},
 };
 
-/// The addresses that came with the invitation, beside a datastore's key.
+/// The addresses that came with the invitation, beside a datastore's key. The file exists even if there were none.
 const PEERS_FILE: &str = "peers.txt";
 
 /// What a datastore has after it joined.
@@ -55,9 +55,10 @@ pub async fn join(address: &PeerAddr, token: &Token, datastore: &Path) -> Result
     let Welcome { name, key, revoked, contents } = Welcome::read(&answer)?;
     name.map(|name| name.keep_in(datastore)).transpose()?;
     revoked.add_to(&dir, &key)?;
+    let is_renewal = dir.join(CERTIFICATE_FILE).exists();
     // The certificate last: a datastore that has one has all the rest.
     for (file, text) in [PEERS_FILE, AUTHORITY_FILE, CERTIFICATE_FILE].into_iter().zip(contents) {
-        if !text.is_empty() {
+        if !text.is_empty() || (file == PEERS_FILE && !is_renewal) {
             let _lock = files::lock(&dir)?;
             files::write(&dir.join(file), text.as_bytes(), false)?;
         }
@@ -95,6 +96,12 @@ impl<'a> Welcome<'a> {
         let key = ca::inspect_text(authority, Path::new(AUTHORITY_FILE))?.public_key;
         Ok(Self { name, revoked: Revocations::default().news_in(revoked, &key).0, key, contents })
     }
+}
+
+/// Whether a datastore has joined a cluster with [`join`].
+#[must_use]
+pub fn has_joined(datastore: &Path) -> bool {
+    datastore.join(FOLDER).join(PEERS_FILE).exists()
 }
 
 /// The addresses that a datastore got when it joined; none if it did not.

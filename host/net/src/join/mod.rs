@@ -15,7 +15,7 @@ use std::{io, net::SocketAddr, time::Duration};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 pub(crate) use guest::Welcome;
-pub use guest::{Joined, first_peers, join};
+pub use guest::{Joined, first_peers, has_joined, join};
 pub use invitation::{Invitation, InviteOptions};
 pub use token::Token;
 

@@ -32,7 +32,7 @@ pub(crate) fn status<'a>(node: &Node, policies: impl Iterator<Item = &'a Policy>
             });
             CopyStatus { wanted, available: Some(available), trouble }
         }
-        Some(CopyCount::Auto) if has_other_members(node) => {
+        Some(CopyCount::Auto) if !node.members().is_empty() => {
             let available = copies.available_auto();
             let trouble = (available == 1).then(|| Trouble {
                 what: "its writes have only one copy, because no peer is available".to_owned(),
@@ -42,12 +42,6 @@ pub(crate) fn status<'a>(node: &Node, policies: impl Iterator<Item = &'a Policy>
         }
         _ => CopyStatus { wanted: 1, available: None, trouble: None },
     }
-}
-
-/// Whether the cluster has another node that is neither retired nor a finished command.
-fn has_other_members(node: &Node) -> bool {
-    let Some((net, known)) = node.net().zip(node.known_nodes()) else { return false };
-    known.all().iter().any(|(id, entry)| *id != net.node_id() && entry.serves() && !known.is_gone(*id, net))
 }
 
 /// Runs an operator's blocking write, and waits for the node's number of copies.

@@ -20,16 +20,16 @@ use numax_introspect::{
 use numax_net::ca::days_left;
 use numax_net::{NetHandle, Troubles};
 use numax_replica::Health;
-use numax_runtime::{Backend, PeerState};
+use numax_runtime::PeerState;
 use numax_snapshots::{Found, Snapshot, quiet};
 use numax_store_tools::DatastoreError;
 use numax_store_tools::store::Store;
-use numax_supervisor::{State, Status};
+use numax_supervisor::{State, Status, needs_voters};
 
 use crate::background::telemetry;
 use crate::modules::Modules;
 use crate::views::status::{failed_snapshot, misdated_writes};
-use crate::views::{claims, jobs, locks};
+use crate::views::{claims, jobs, locks, members};
 
 const JOBS_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -119,6 +119,7 @@ impl RuntimeIntrospection for Modules {
                 next: "fix the cause, and restart the node".to_owned(),
             });
         }
+        troubles.extend(node.waits_for_first_peer().then(members::no_first_peer));
         if state == NodeState::Revoked {
             troubles.push(Trouble {
                 what: "it is revoked, so it refuses replicated writes".to_owned(),
@@ -163,15 +164,11 @@ impl RuntimeIntrospection for Modules {
             what: format!("its audit log is losing records: {why}"),
             next: "fix that file or its reader; logging then resumes".to_owned(),
         }));
-        let dead = node.peers().iter().filter(|peer| peer.state == PeerState::Dead).count();
-        if dead > 0 {
-            troubles.push(Trouble {
-                what: format!(
-                    "{dead} of its cluster's members {} not respond",
-                    if dead == 1 { "does" } else { "do" }
-                ),
-                next: "`numax peers` lists them; `numax retire NAME` removes one that is lost".to_owned(),
-            });
+        let own_name = config.node_name.value.as_deref().unwrap_or_default();
+        // A revoked node hears from no member, and must not advise to retire them.
+        if state != NodeState::Revoked {
+            let is_revoked = |id| node.net().is_some_and(|net| net.is_revoked(id));
+            troubles.extend(members::down(&node.members(), own_name, is_revoked));
         }
         for (name, status) in &modules {
             if status.state == State::Starting && !status.is_awaited() {
@@ -189,6 +186,11 @@ impl RuntimeIntrospection for Modules {
                 let next = "the node keeps retrying; `numax modules` shows the module's state".to_owned();
                 let trouble = trouble.strip_prefix(&format!("{name}: ")).unwrap_or(trouble);
                 troubles.push(Trouble { what: format!("{name} has failed: {trouble}"), next });
+            }
+            if node.lacks_voters()
+                && status.module.as_ref().is_some_and(|it| needs_voters(it.grant().policy()))
+            {
+                troubles.push(claims::no_voters(name));
             }
             troubles.extend(status.handler_troubles(&queues));
         }
@@ -273,7 +275,7 @@ impl RuntimeIntrospection for Modules {
             rtt_us: peer.rtt.map(|rtt| u64::try_from(rtt.as_micros()).unwrap_or(u64::MAX)),
             ..MemberFacts::default()
         };
-        self.node().peers().into_iter().map(member).collect()
+        self.node().members().into_iter().map(member).collect()
     }
 
     fn modules(&self) -> Vec<ModuleFacts> {

@@ -104,7 +104,11 @@ impl ClaimService {
         let has_own_list = !config.voters.value.is_empty() || !config.clustered();
         let voters = if has_own_list { &config.voters.value } else { &restored.voters };
         let voters = VoterList::from_iter(voters.iter().filter(|_| !is_deterministic));
-        let had_peers = || restored.was_in_cluster || KnownNodes::load(path).all().len() > 1;
+        let had_peers = || {
+            restored.was_in_cluster
+                || numax_net::join::has_joined(path)
+                || KnownNodes::load(path).all().len() > 1
+        };
         let role = if is_deterministic {
             Role::Deterministic
         } else if config.clustered() || !voters.is_empty() {
@@ -129,6 +133,11 @@ impl ClaimService {
             inspector: OnceLock::new(),
             locks: Arc::default(),
         }))
+    }
+
+    /// Whether the node may not decide alone, and has no voter list either.
+    pub(crate) fn lacks_voters(&self) -> bool {
+        matches!(self.role, Role::Configured | Role::Detached) && self.voters.is_empty()
     }
 
     /// Starts the task, unless it runs. A cluster calls this before it receives a batch, since the seat is checked against the rows.

@@ -290,7 +290,7 @@ impl Driver {
     fn forget_retired(&mut self) {
         for node in self.members.remove_retired() {
             tracing::info!(node = %node.short(), "a member is retired");
-            self.inspector.forget_retired(node);
+            self.inspector.forget_member(node);
             self.meters.forget(node);
         }
     }
@@ -486,6 +486,7 @@ impl Driver {
             Effect::PeerReady { link, hello } => {
                 tracing::info!(peer = %hello.node.short(), name = hello.name, "connected");
                 self.members.linked(link, hello.node);
+                self.inspector.introduce(hello.node);
                 self.claims.peers.send_replace(self.members.linked_peers());
                 self.meters.peer(hello.node).connects += 1;
             }

@@ -33,6 +33,7 @@ use tokio::task::JoinHandle;
 use crate::NodeError;
 use crate::claims::{ClaimService, Network};
 use crate::datastore::Datastore;
+use crate::network::membership::Membership;
 use driver::{Driver, Progress};
 
 /// Where other nodes reach this one.
@@ -52,6 +53,8 @@ pub(crate) struct ClusterHandle {
     pub(crate) inspector: Arc<Inspector>,
     /// Whether the datastore had no batch when the node started.
     pub(crate) began_empty: bool,
+    /// See [`Membership::expects_peer`].
+    expects_peer: bool,
     is_behind: Arc<AtomicBool>,
     caught_up: watch::Receiver<bool>,
     handover: mpsc::Sender<handover::Query>,
@@ -71,9 +74,13 @@ impl ClusterHandle {
         let config = settings.borrow().clone();
         // First: a start that fails must not leave a datastore which `numax join` takes for one in use.
         crate::identity::is_certified(&config, datastore.path())?;
+        let membership = Membership::read(&config)?;
+        membership.check_way_back(&config)?;
+        let expects_peer = membership.expects_peer(&config);
+        let has_peers = expects_peer || config.seeks_peers();
         let open = datastore.open().await?.clone();
         let began_empty = open.replica.vector().is_empty();
-        let (net, events, has_peers) = crate::network::start(settings).await?;
+        let (net, events) = crate::network::start(settings, membership.addresses(&config)).await?;
         refuse_writes_if_revoked(&open.replica, net.own_revocation());
         let (votes, claims_end) = Network::pair();
         claims.start(Some(claims_end)).await?;
@@ -84,12 +91,16 @@ impl ClusterHandle {
         let began = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let began = u64::try_from(began.as_millis()).unwrap_or_default();
         let identity = Identity { node: open.node, cluster_id, name: name.clone(), addresses, began };
+        let mut limits = config.cluster_limits();
+        if expects_peer {
+            limits.join_patience_ms = u64::MAX;
+        }
         let cluster = Cluster::new(
             Config {
                 fanout: config.fanout.value,
                 flow_control: config.flow_control.value,
                 synced_copies: config.durability.value == Durability::Fsync,
-                ..config.cluster_limits()
+                ..limits
             },
             identity,
             rand::random(),
@@ -109,6 +120,8 @@ impl ClusterHandle {
         let (recorder, meters) = meters::Recorder::new(is_monitored);
         let (inspector, inspections) = Inspector::new(Sources {
             name,
+            is_server: config.is_server,
+            lacks_voters: claims.lacks_voters(),
             replica: open.replica.clone(),
             net: net.clone(),
             bus: bus.clone(),
@@ -135,6 +148,7 @@ impl ClusterHandle {
             meters,
             inspector,
             began_empty,
+            expects_peer,
             is_behind,
             caught_up,
             handover,
@@ -157,6 +171,21 @@ impl ClusterHandle {
 
     pub(crate) fn is_caught_up(&self) -> bool {
         *self.caught_up.borrow()
+    }
+
+    /// Whether the node is empty, has no link, and will not start its modules without one.
+    pub(crate) fn waits_for_first_peer(&self) -> bool {
+        self.expects_peer && !self.is_caught_up() && self.net.links().is_empty()
+    }
+
+    /// Like [`caught_up`](Self::caught_up), but returns false once the node has waited for its first peer for `limit`.
+    pub(crate) async fn catches_up_within(&self, limit: Duration) -> bool {
+        while tokio::time::timeout(limit, self.caught_up()).await.is_err() {
+            if self.waits_for_first_peer() {
+                return false;
+            }
+        }
+        true
     }
 
     pub(crate) fn is_behind_after_restart(&self) -> bool {

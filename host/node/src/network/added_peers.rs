@@ -11,6 +11,8 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
+use crate::NodeError;
+
 #[derive(Default, Serialize, Deserialize)]
 struct Stored {
     addresses: BTreeSet<String>,
@@ -23,9 +25,12 @@ pub(crate) struct AddedPeers {
 }
 
 impl AddedPeers {
-    pub(crate) fn load(datastore: &Path) -> io::Result<Self> {
+    pub(crate) fn load(datastore: &Path) -> Result<Self, NodeError> {
         let file = datastore.join("added-peers.json");
-        let Stored { addresses } = state_file::read(&file)?.unwrap_or_default();
+        let stored = state_file::read(&file).map_err(|error| {
+            NodeError::Setting(format!("{error}; repair the file, or delete it and add the peers again"))
+        })?;
+        let Stored { addresses } = stored.unwrap_or_default();
         Ok(Self { file: Mutex::new(file), addresses: watch::Sender::new(addresses) })
     }
 

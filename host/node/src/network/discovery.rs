@@ -7,23 +7,23 @@ use numax_net::discovery::{BootstrapGossipDiscovery, FileWatchDiscovery, PeerDis
 use crate::NodeError;
 
 /// The sources that have something to look at. The peers of the settings count whatever the modes are;
-/// `invited` came with `numax join`, and `named` says whether the cluster has a name.
+/// `stored` are those of the datastore, and `named` says whether the cluster has a name.
 pub(crate) fn sources(
     config: &NodeConfig,
-    mut invited: Vec<PeerAddr>,
+    mut stored: Vec<PeerAddr>,
     named: bool,
 ) -> Result<Vec<Box<dyn PeerDiscovery>>, NodeError> {
     let mut peers = config.peers.value.clone();
     let asked = |mode| config.discovery.value.contains(&mode);
     if asked(DiscoveryMode::Bootstrap) {
-        invited.append(&mut peers);
+        stored.append(&mut peers);
     }
     let mut sources: Vec<Box<dyn PeerDiscovery>> = Vec::new();
     if !peers.is_empty() {
         sources.push(Box::new(StaticDiscovery(peers)));
     }
-    if !invited.is_empty() {
-        sources.push(Box::new(BootstrapGossipDiscovery(invited)));
+    if !stored.is_empty() {
+        sources.push(Box::new(BootstrapGossipDiscovery(stored)));
     }
     if asked(DiscoveryMode::File) {
         let missing =

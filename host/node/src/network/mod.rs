@@ -2,23 +2,30 @@
 
 pub(crate) mod added_peers;
 mod discovery;
+pub(crate) mod membership;
 
 use numax_config::{CongestionControl, NodeConfig, Transport};
-use numax_net::{ClusterName, Net, NetConfig, NetEvents, NetHandle, Protocol};
+use numax_net::{ClusterName, Net, NetConfig, NetEvents, NetHandle, PeerAddr, Protocol};
 use numax_tasks::spawn_blocking;
 use tokio::sync::watch::Receiver;
 
 use crate::NodeError;
 use crate::identity::credentials;
 
-/// Starts the network of an open datastore; also says whether the node looks for peers.
-pub(crate) async fn start(in_force: Receiver<NodeConfig>) -> Result<(NetHandle, NetEvents, bool), NodeError> {
-    let started = spawn_blocking(move || start_blocking(in_force)).await;
+/// Starts the network of an open datastore. It dials the `stored` addresses beside those of the settings.
+pub(crate) async fn start(
+    in_force: Receiver<NodeConfig>,
+    stored: Vec<PeerAddr>,
+) -> Result<(NetHandle, NetEvents), NodeError> {
+    let started = spawn_blocking(move || start_blocking(in_force, stored)).await;
     started
         .map_err(|error| NodeError::Internal(format!("the task that starts the network failed: {error}")))?
 }
 
-fn start_blocking(in_force: Receiver<NodeConfig>) -> Result<(NetHandle, NetEvents, bool), NodeError> {
+fn start_blocking(
+    in_force: Receiver<NodeConfig>,
+    stored: Vec<PeerAddr>,
+) -> Result<(NetHandle, NetEvents), NodeError> {
     let config = &in_force.borrow().clone();
     let datastore = &config.datastore.value;
     if let Some(at) = &config.advertise.value
@@ -30,7 +37,7 @@ fn start_blocking(in_force: Receiver<NodeConfig>) -> Result<(NetHandle, NetEvent
         )));
     }
     let name = ClusterName::of(datastore)?;
-    let sources = discovery::sources(config, numax_net::join::first_peers(datastore)?, name.is_some())?;
+    let sources = discovery::sources(config, stored, name.is_some())?;
     let mut settings = NetConfig {
         listen: config.listen.value.map(Into::into),
         advertise: config.advertise.value.clone(),
@@ -46,10 +53,9 @@ fn start_blocking(in_force: Receiver<NodeConfig>) -> Result<(NetHandle, NetEvent
     };
     settings.transport.uses_bbr = config.congestion_control.value == CongestionControl::Bbr;
     let (net, events) = Net::start(settings)?;
-    let seeks = !sources.is_empty();
     sources.into_iter().for_each(|source| net.discover(source));
     net.spawn(follow_allow_list(net.clone(), in_force));
-    Ok((net, events, seeks))
+    Ok((net, events))
 }
 
 async fn follow_allow_list(net: NetHandle, mut in_force: Receiver<NodeConfig>) {

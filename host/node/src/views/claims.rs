@@ -68,6 +68,14 @@ pub(crate) fn voters(status: &Status, without_locks: &[String]) -> Vec<VoterFact
     status.voters.iter().map(voter).collect()
 }
 
+/// The problem of a module that needs voters, on a node that has none.
+pub(crate) fn no_voters(module: &str) -> Trouble {
+    Trouble {
+        what: format!("no voters are set, so the locks and claims of {module} fail"),
+        next: "restart each node with its --node-name and the same --voter list".to_owned(),
+    }
+}
+
 pub(crate) fn troubles(status: &Status) -> Vec<Trouble> {
     let no_majority = (status.has_majority == Some(false)).then(|| Trouble {
         what: "it cannot reach a majority of the voters, so claims and cluster locks fail".to_owned(),

@@ -45,7 +45,7 @@ pub(crate) fn describe(
         }
     };
     let mut nodes: Vec<_> = members.into_iter().map(node).collect();
-    nodes.sort_by_cached_key(|node| (node.state == "left", node.severity(), node.name.clone()));
+    nodes.sort_by_cached_key(|node| (node.severity(), node.name.clone()));
 
     let mut links = BTreeMap::new();
     // This node's own measurements come first, so that they match its member list.

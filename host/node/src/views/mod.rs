@@ -4,6 +4,7 @@ pub(crate) mod claims;
 pub(crate) mod cluster;
 pub(crate) mod jobs;
 pub(crate) mod locks;
+pub(crate) mod members;
 pub(crate) mod operations;
 pub(crate) mod sql;
 pub(crate) mod status;

@@ -9,11 +9,11 @@ use futures_util::future::BoxFuture;
 use numax_config::ModuleConfig;
 use numax_introspect::problem::{blocking, unavailable};
 use numax_introspect::{Activation, CommandInput, Problem, Upload, UploadMode, Uploaded};
-use numax_policy::Diff;
+use numax_policy::{Diff, Policy};
 use numax_runtime::Module;
 
 use super::store::{FromRelease, ModuleStore, Record, Version};
-use super::{compare, validate};
+use super::{compare, validate, voters};
 use crate::modules::{ChangeGuard, ModuleError, State, Status, Supervisor, problems};
 
 /// How long a compiled version may take to start. Without a limit, an `init` that hangs would block every later change.
@@ -77,6 +77,7 @@ impl Change {
             self.refuse_released()?;
         }
         validate::not_vulnerable(&upload.component)?;
+        self.require_voters(&validate::upload(self.name(), &upload)?, Vec::new())?;
         let (version, uploaded) = self.add(upload, None, mode).await?;
         let installed = self.install(&version, mode).await;
         self.prune().await?;
@@ -164,7 +165,11 @@ impl Change {
         }
         let version = self.on_disk(move |store| store.version(&id)).await?;
         if !self.runs(&version) {
-            let _compiled = self.check(&version).await?;
+            let compiled = self.check(&version).await?;
+            // A rollback must stay possible.
+            if self.record.staged.as_ref() == Some(&version.id) {
+                self.require_voters(compiled.grant().policy(), Vec::new())?;
+            }
             self.switch(&version, None).await?;
             self.prune().await?;
         } else if !self.checks.is_empty() {
@@ -361,6 +366,21 @@ impl Change {
             )));
         }
         Ok(())
+    }
+
+    /// Refuses a release that needs voters, if this node or a linked peer has none.
+    pub(crate) async fn require_voters_in_cluster(&self, upload: &Upload) -> Result<(), Problem> {
+        let policy = validate::upload(self.name(), upload)?;
+        self.require_voters(&policy, self.modules.host().peers_without_voters().await)
+    }
+
+    /// `lacking` names the other nodes that would run the version and have no voters.
+    fn require_voters(&self, policy: &Policy, mut lacking: Vec<String>) -> Result<(), Problem> {
+        lacking.sort();
+        if self.modules.host().lacks_voters() {
+            lacking.insert(0, "this node".to_owned());
+        }
+        voters::require_voters(self.name(), policy, &lacking)
     }
 
     /// The node would replace such a change with the release again.

@@ -5,7 +5,7 @@
 
 use numax_introspect::problem::unavailable;
 use numax_introspect::{Problem, Publication, UploadMode, Uploaded};
-use numax_releases::{Catalog, Record, Refusal, Release};
+use numax_releases::{Action, Catalog, Record, Refusal, Release};
 
 use super::Releases;
 use super::fetch::{Fetched, fetch};
@@ -53,6 +53,10 @@ impl Releases {
         let result = match release.content() {
             Some(content) => {
                 let Fetched { upload, source, files } = fetch(&replica, &release, content, files).await?;
+                // A rollback must stay possible.
+                if matches!(release.statement().action, Action::Release(_)) {
+                    change.require_voters_in_cluster(&upload).await?;
+                }
                 let mode = if dry_run { UploadMode::DryRun } else { UploadMode::Activate };
                 let publish = async { store(files).await.inspect(|()| is_published = true) };
                 change.release(upload, source, mode, Some(Box::pin(publish))).await

@@ -2,7 +2,6 @@
 
 use super::members;
 use crate::drill::Drill;
-use crate::drill::locks::NAMES;
 use crate::drill::nodes::{BACKUPS, Node};
 use anyhow::{Result, ensure};
 
@@ -34,6 +33,7 @@ pub fn prune(drill: &mut Drill) -> Result<()> {
     let snapshot = snapshot_of(drill, node)?;
     drill.cluster.stop(node)?;
     start_pruning(drill, node)?;
+    drill.cluster.wait_until_started(node)?;
     drill.write_on(node)?;
     drill.cluster.script.wait_until(&format!("[ ! -e backups/${snapshot} ]"))?;
     stop_pruning(drill, node)
@@ -51,6 +51,7 @@ pub fn prune_on_empty_node(drill: &mut Drill) -> Result<()> {
     ))?;
     drill.model.caught_up_ms.remove(&node);
     start_pruning(drill, node)?;
+    drill.cluster.wait_for_status(node, r#""state": *"catching-up""#)?;
     // The schedule takes a snapshot every second, if this node takes any.
     drill.run_command("sleep 4")?;
     let is_kept = drill.cluster.script.query(&format!("ls backups/${snapshot}"))?.succeeded;
@@ -60,8 +61,7 @@ pub fn prune_on_empty_node(drill: &mut Drill) -> Result<()> {
 
 fn start_pruning(drill: &mut Drill, node: Node) -> Result<()> {
     let flags = format!("{BACKUPS} {} --snapshot-interval 1s --snapshot-keep 2", drill.cluster.settings());
-    drill.cluster.launch_with(node, &flags)?;
-    drill.cluster.wait_until_started(node)
+    drill.cluster.launch_with(node, &flags)
 }
 
 /// Starts all members with the usual settings, and forgets the snapshots that this node may have pruned.
@@ -71,7 +71,7 @@ fn stop_pruning(drill: &mut Drill, node: Node) -> Result<()> {
     drill.cluster.start_all()
 }
 
-/// A new node starts from a snapshot. It may first run without `--listen`, and must not decide claims or locks then.
+/// A new node starts from a snapshot. It may first run without `--listen` and `--peer`, and must find its cluster all the same.
 pub fn add_from_snapshot(drill: &mut Drill) -> Result<()> {
     let name = members::free_name(drill)?;
     let source = drill.pick_running()?;
@@ -82,8 +82,8 @@ pub fn add_from_snapshot(drill: &mut Drill) -> Result<()> {
     if drill.one_in(2) {
         drill.cluster.launch_alone(node, "")?;
         drill.cluster.wait_until_started(node)?;
+        drill.cluster.script.wait_until(&format!("numax peers --node {node} | grep -q alive"))?;
         drill.write_on(node)?;
-        ensure!(!drill.increment(&[node], NAMES[0])?, "{node} has taken a lock apart from its cluster");
         drill.cluster.stop(node)?;
     }
     drill.cluster.start(node)

@@ -62,6 +62,12 @@ fn refuse_listeners(config: &NodeConfig) -> Result<(), Failure> {
     if config.seeks_peers() {
         return refuse(&config.discovery.source);
     }
+    if config.is_member {
+        return Err(Failure::usage(format!(
+            "--deterministic: {} belongs to a cluster; name another folder with --data",
+            config.datastore.value.display()
+        )));
+    }
     if !matches!(config.http.source, Source::Default | Source::DefaultVariable(_)) {
         return refuse(&config.http.source);
     }

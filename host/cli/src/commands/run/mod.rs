@@ -14,7 +14,7 @@ pub(crate) mod session;
 pub(crate) mod signals;
 
 use numax_node::config::{Inputs, LogLevel, ModuleConfig, NodeConfig, load, unknown_variables};
-use numax_node::{Yjs, has_uploads};
+use numax_node::{Yjs, has_uploads, is_member};
 
 use crate::exit::Failure;
 use crate::{logging, settings};
@@ -44,6 +44,9 @@ pub(crate) fn run(mut args: RunArgs) -> Result<(), Failure> {
     if args.common.yjs || mentions_yjs && !is_one_off() {
         add_yjs(&config, &mut modules)?;
     }
+    // Reading a stopped datastore needs no peer.
+    let only_reads = modules.is_empty() && !args.print.is_empty() && !config.settle_for.explicit();
+    config.is_member = !only_reads && is_member(&config);
     let has_listener = config.api_listen.value.or(config.dashboard_listen.value).is_some();
     let follows_releases = config.clustered() && !config.trusted_keys.value.is_empty();
     let is_managed = has_listener || follows_releases || has_uploads(&config.datastore.value);
@@ -67,13 +70,15 @@ pub(crate) fn run(mut args: RunArgs) -> Result<(), Failure> {
         return block_on(deterministic::run(&config, modules, args.print, seed, args.input.as_deref()));
     }
     let only_prints = !args.print.is_empty() && config.listen.value.is_none();
+    let only_commands = modules.iter().all(|module| modules::is_command(&module.path));
     let lifetime = if modules.is_empty() && !config.settle_for.explicit() && !only_prints {
         Lifetime::UntilSignal
-    } else if is_managed && !modules.iter().all(|module| modules::is_command(&module.path)) {
+    } else if is_managed && !only_commands {
         Lifetime::Managed
     } else {
         Lifetime::Plain
     };
+    config.is_server = lifetime != Lifetime::Plain || !only_commands;
     block_on(session::run(&config, Plan { modules, watch: args.common.watch, lifetime }, args.print))
 }
 
@@ -81,6 +86,8 @@ pub(crate) fn serve(mut args: ServeArgs) -> Result<(), Failure> {
     args.claim_modules();
     let (_, mut config, mut modules) = prepare(&args, true)?;
     address_space::fit(&mut config)?;
+    config.is_member = is_member(&config);
+    config.is_server = true;
     add_yjs(&config, &mut modules)?;
     let plan = Plan { modules, watch: args.watch, lifetime: Lifetime::UntilSignal };
     block_on(session::run(&config, plan, print::PrintArgs::default()))
@@ -91,6 +98,7 @@ pub(crate) fn serve_one(mut config: NodeConfig, module: ModuleConfig) -> Result<
     logging::start(config.log_level.value, config.log_format.value);
     config.compiler = numax_os::process::own_program();
     address_space::fit(&mut config)?;
+    config.is_server = true;
     let plan = Plan { modules: vec![module], watch: false, lifetime: Lifetime::Managed };
     block_on(session::run(&config, plan, print::PrintArgs::default()))
 }

@@ -89,6 +89,8 @@ pub(super) async fn run(config: &NodeConfig, plan: Plan, wanted_values: PrintArg
     door.abort();
     let _ = door.await;
     let ended = tokio::time::timeout(config.shutdown_timeout.value, node.shutdown()).await;
+    // A supervisor restarts the node only if it fails.
+    node.check_log().map_err(Failure::failed)?;
     if ended.is_err() {
         tracing::error!(
             "the node did not stop within {:?}; no acknowledged write is lost",
@@ -185,14 +187,35 @@ async fn with_node(
     if !plan.modules.is_empty() || has_uploads(node.datastore()) {
         pause(config.wait_before_run.value, signals).await;
     }
+    if !config.is_server && (!plan.modules.is_empty() || !values.is_empty()) {
+        tokio::select! {
+            fetched = node.wait_for_data() => fetched.map_err(Failure::failed)?,
+            () = signals.stopped() => return Ok(()),
+        }
+    }
     let mut result = Ok(());
     tokio::select! {
+        () = supervise(node) => {}
         () = until_done(config, node, modules, plan, &mut result) => pause(config.settle_for.value, signals).await,
         () = signals.stopped() => {}
     }
     modules.shutdown(config.shutdown_timeout.value).await;
     print_values(node, values).await?;
     result
+}
+
+/// Logs why an empty node is not ready, and returns when the node has to exit for a restart.
+async fn supervise(node: &Node) {
+    let warn = async {
+        if let Err(error) = node.wait_for_data().await {
+            tracing::warn!("{error}");
+        }
+        std::future::pending().await
+    };
+    tokio::select! {
+        () = warn => {}
+        () = node.needs_restart() => {}
+    }
 }
 
 /// Starts modules and waits for those that end. What fails is said at once, and the others go on.

@@ -10,12 +10,14 @@ mod curl;
 mod dashboard;
 mod deploy;
 mod extended;
+mod failed_log;
 mod history;
 mod import;
 mod job_failures;
 mod jobs;
 mod keys;
 mod locks;
+mod members;
 mod modules;
 mod policy_checks;
 mod readiness;
@@ -29,6 +31,7 @@ pub mod support;
 mod tables;
 mod undo;
 mod variables;
+mod voters;
 
 #[cfg(not(feature = "dashboard"))]
 #[test]

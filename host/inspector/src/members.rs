@@ -1,0 +1,58 @@
+//! The members of the cluster as an operator counts them: every node that is not retired, whether it runs or not.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use numax_crdt::NodeId;
+use numax_runtime::{PeerState, PeerView};
+
+use crate::Inspector;
+use crate::calls::Request;
+
+impl Inspector {
+    /// The other members, by id. Unlike the member list, this has those that have been down since this node started or for more
+    /// than a day, and no finished commands.
+    pub fn members(&self) -> Vec<PeerView> {
+        let mut members: BTreeMap<_, _> =
+            self.node.bus.peers().into_iter().map(|peer| (peer.id, peer)).collect();
+        for (id, entry) in self.node.known_nodes.all() {
+            if id == self.node.replica.node() || !entry.serves() || self.is_retired(id) {
+                members.remove(&id);
+                continue;
+            }
+            let member = members.entry(id).or_insert_with(|| PeerView {
+                id,
+                name: String::new(),
+                addresses: Vec::new(),
+                facts: Bytes::new(),
+                state: if entry.is_present { PeerState::Dead } else { PeerState::Left },
+                rtt: None,
+            });
+            // The last process on its datastore may have been a command, with neither a name nor a listener.
+            if is_down(member) {
+                member.name = entry.name;
+                member.addresses = entry.addresses;
+            }
+        }
+        members.into_values().collect()
+    }
+
+    /// Tells a newly linked peer that this node is a server, if its lack of an address would make it look like a command.
+    pub fn introduce(self: &Arc<Self>, peer: NodeId) {
+        if self.node.is_server && self.node.net.local_addr().is_none() {
+            let this = self.clone();
+            numax_tasks::spawn(async move { this.calls.notify(peer, Request::IsServer).await });
+        }
+    }
+}
+
+/// Whether a member has stopped, or does not respond. A suspect one may only be slow.
+pub fn is_down(member: &PeerView) -> bool {
+    matches!(member.state, PeerState::Dead | PeerState::Left)
+}
+
+/// What an operator should do about a member that is down. Another node may have its name by now, so the command has the id.
+pub fn advice_for_down(member: NodeId) -> String {
+    format!("start it; if it is lost, run `numax retire {}`", member.short())
+}
