@@ -124,7 +124,7 @@ fn auto_skips_a_peer_from_its_missed_deadline_until_it_has_caught_up() {
     node.frame(2, receipt(0, true));
     assert_eq!(node.core.available_copies(), 2);
     assert_eq!(node.step(wait_for(2, CopyCount::Auto)), [copied(2, 1)]);
-    assert!(sent(&node.round()).contains(&(2, &request(1))));
+    assert!(sent(&node.pass(1_200)).contains(&(2, &request(1))));
 
     node.frame(2, receipt(2, true));
     assert_eq!(node.core.available_auto_copies(), 2);
