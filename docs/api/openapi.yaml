@@ -264,9 +264,17 @@ paths:
           type: integer
           format: int32
           minimum: 0
+      - name: escaped
+        in: query
+        description: |-
+          In a line without the field `escaped`, a backslash starts an escape. Exports of 0.2.2 and earlier need it. Without this or
+          `plain_strings`, a line that can be read in both ways is refused.
+        required: false
+        schema:
+          type: boolean
       - name: plain_strings
         in: query
-        description: Takes strings as JSON defines them. Otherwise a backslash in a string starts an escape.
+        description: In a line without the field `escaped`, strings are taken as JSON defines them.
         required: false
         schema:
           type: boolean
@@ -335,7 +343,15 @@ paths:
           minimum: 0
       - name: values
         in: query
-        description: Includes the values. A page then ends after about 4 MiB, and a file has one entry for each piece of its content.
+        description: |-
+          Includes the values. A page then ends after about 4 MiB, and a file has one entry for each piece of its content. All pages
+          show the same moment. A page fails with 409 if it is requested more than ten minutes after the previous one.
+        required: false
+        schema:
+          type: boolean
+      - name: local
+        in: query
+        description: 'Without `family`: also lists the node-local keys, after the others.'
         required: false
         schema:
           type: boolean
@@ -2601,6 +2617,11 @@ components:
       - family
       - key
       properties:
+        escaped:
+          type:
+          - boolean
+          - 'null'
+          description: 'In a page with values: true if the key or the value has an escape. An import needs it to tell escapes from plain backslashes.'
         family:
           type: string
           description: The family of the value.
@@ -4437,7 +4458,7 @@ components:
       properties:
         from:
           type: string
-          description: 'The first moment of the period: RFC 3339, or a form such as `10m ago`.'
+          description: 'The first moment of the period: RFC 3339, or a form such as `10m ago`. A time without a zone is refused.'
         ignore_unreachable:
           type: boolean
           description: Takes counters back even if a node cannot be reached. They count twice if that node has run the same undo.
