@@ -1,7 +1,13 @@
 //! `numax repair`: a datastore whose files are damaged.
 
+use std::path::Path;
+
 use clap::Args;
+use numax_crdt::NodeId;
 use numax_net::NodeKey;
+use numax_net::identity::{FOLDER, KEY_FILE};
+use numax_replica::Meta;
+use numax_store::FsDisk;
 use numax_store_tools::repair::repair;
 use serde_json::json;
 
@@ -41,6 +47,15 @@ fn warn_of_older_flags(args: &RepairArgs) {
     }
 }
 
+/// The owner of a datastore that has no key, such as the files that a restore has kept. A new key would be another node's.
+fn owner_without_key(dir: &Path) -> Option<NodeId> {
+    if dir.join(FOLDER).join(KEY_FILE).exists() {
+        return None;
+    }
+    let disk = FsDisk::open(dir).ok()?;
+    Meta::load(&disk).ok()??.owner().ok()
+}
+
 pub(crate) fn run(args: &RepairArgs) -> Result<(), Failure> {
     warn_of_older_flags(args);
     // Together they meant: lose data only if no snapshot has it.
@@ -55,7 +70,10 @@ pub(crate) fn run(args: &RepairArgs) -> Result<(), Failure> {
         return Err(Failure::no_datastore(dir));
     }
     numax_replica::check_dir(dir).map_err(|error| failed(&error))?;
-    let node = NodeKey::load_or_create(dir).map_err(|error| failed(&error))?.id();
+    let node = match owner_without_key(dir) {
+        Some(owner) => owner,
+        None => NodeKey::load_or_create(dir).map_err(|error| failed(&error))?.id(),
+    };
     let mut steps = Steps::new();
     let report =
         repair(dir, node, args.accept_loss, |step| steps.begin(step)).map_err(|error| failed(&error))?;
