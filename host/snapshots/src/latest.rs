@@ -34,7 +34,21 @@ struct Candidate {
 
 impl Candidate {
     fn has_all_of(&self, other: &Self) -> bool {
-        self.writes.covers_vector(&other.writes)
+        self.writes.covers_vector(&other.writes) && !self.has_lost_local_values_of(other)
+    }
+
+    /// Whether this is a single node that has started empty in the place of `other`. Version vectors do not show node-local values.
+    fn has_lost_local_values_of(&self, other: &Self) -> bool {
+        let own = &self.snapshot.manifest;
+        let theirs = &other.snapshot.manifest;
+        let has_started_empty = own.node != theirs.node && self.facts.restores.is_empty();
+        let lacks_values = own.local_rows == 0 && theirs.local_rows > 0;
+        has_started_empty && lacks_values && self.is_single_node() && other.is_single_node()
+    }
+
+    fn is_single_node(&self) -> bool {
+        let manifest = &self.snapshot.manifest;
+        self.facts.is_single_node(manifest.cluster.as_deref(), &manifest.node)
     }
 
     /// Whether it may lack writes of an older snapshot on purpose: after a rollback, or because their node was revoked.

@@ -105,6 +105,18 @@ fn latest_is_the_snapshot_with_all_writes_or_an_error() {
 }
 
 #[test]
+fn latest_has_the_local_values_of_a_single_node_that_has_started_empty_since() {
+    let site = Site::new();
+    create(&site, "lost");
+    write(&site, "lost", "local", "draft");
+    ok(&site, "snapshot create --data lost --snapshots backups");
+    create(&site, "new");
+    ok(&site, "snapshot create --data new --snapshots backups");
+    ok(&site, "snapshot restore latest --data new --snapshots backups");
+    assert!(has(&site, "new", "draft"));
+}
+
+#[test]
 fn latest_does_not_bring_back_what_was_rolled_back() {
     let site = Site::new();
     create(&site, "a");

@@ -58,7 +58,8 @@ fn a_joined_node_replicates_without_flags_and_is_missed_after_it_stops() {
         "claim.jsonl",
         json!({ "family": "claims", "key": "k", "value": { "owner": "ada" } }).to_string(),
     );
-    site.numax("import claim.jsonl --data b").expect(1, &["voters"]);
+    let refusal = site.numax("import claim.jsonl --data b").expect(1, &["1 claim was refused"]).out;
+    assert!(refusal.contains("claims need voters"), "{refusal}");
 
     stop(b);
     until("a misses b", || status(&site, "a").contains("! the member b has stopped"));

@@ -85,8 +85,8 @@ fn what_stays_is_listed_and_a_grow_only_counter_is_no_success() {
     let to = moment();
     set(&node, "shop:motd", "registers", json!("fixed by hand"));
 
-    let undo = format!("undo --from {from} --to {} --prefix shop: --yes --data d", to.trim_end_matches('Z'));
-    let listed = site.numax(&undo).expect(1, &["1 entry could not be restored", "read as UTC"]).out;
+    let undo = format!("undo --from {from} --to {to} --prefix shop: --yes --data d");
+    let listed = site.numax(&undo).expect(1, &["1 entry could not be restored"]).out;
     assert!(listed.contains("not restored   counters shop:visits  a counter can only grow"), "{listed}");
     assert!(
         listed.contains("changed again  registers shop:motd  stays \"fixed by hand\", was absent"),
