@@ -61,7 +61,8 @@ fn a_save_reaches_the_page_and_a_mistake_leaves_the_last_version() {
     let text = fs::read_to_string(&main).unwrap();
     fs::write(&main, text.replace("return all,", "retrun all,")).unwrap();
     dev.line("main.go changed: not built; the previous version keeps running");
-    dev.line("main.go:29");
+    let number = 1 + text.lines().position(|line| line.contains("return all,")).unwrap();
+    dev.line(&format!("main.go:{number}"));
     assert!(ask(address, "GET /items").ends_with("[\"tea\"]"), "the last version is gone");
 
     // What the new version does is not allowed yet.

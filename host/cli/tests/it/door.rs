@@ -177,7 +177,8 @@ fn a_command_runs_on_the_node_that_has_its_datastore() {
     both(1);
     let mut node = node(folder, "d");
     both(2);
-    ask("print 0", &["--durability", "fsync"]).expect(0, &["--durability is ignored"]);
+    ask("print 0", &["--cache-rows", "100"]).expect(0, &["--cache-rows is ignored"]);
+    ask("print 0", &["--durability", "fsync"]).expect(2, &["--durability cannot apply"]);
 
     // Whoever asked is gone, and so is the command.
     let args = command(folder, "hold");

@@ -60,7 +60,7 @@ fn a_node_serves_within_a_limit_on_its_address_space_or_refuses_to_start() {
     ] {
         Ended::from(limited(gib, flags).output().unwrap()).expect(1, &["ulimit -v", words]);
     }
-    let mut node = Running::of(folder, "node", limited(128, ""));
+    let mut node = Running::of(folder, "node", limited(128, "--http-first-body 0B"));
     node.line("allows 29 instances");
     assert!(ask(&mut node, "POST /instance").0.starts_with("HTTP/1.1 200"));
 }

@@ -133,7 +133,8 @@ fn a_new_snapshot_folder_is_private_and_an_existing_one_keeps_its_mode() {
     let snapshot = format!("shared/{}", create(&folder("shared"), &open).manifest().id);
     create(&folder("shared").below("span"), &open);
     write_archive("shared");
-    assert_eq!(["shared", &snapshot, "shared/span", "shared/history"].map(mode), [usual; 4]);
+    assert_eq!(mode("shared"), usual);
+    assert_eq!([snapshot.as_str(), "shared/span", "shared/history"].map(mode), [0o700; 3]);
     open.close();
 }
 

@@ -20,6 +20,8 @@ pub(super) fn run(
 ) -> Result<(), Failure> {
     let config = settings(place)?;
     let engine = engine(storage)?;
+    // Choosing a snapshot writes temporary files to the datastore, so a folder that is refused must be refused first.
+    numax_replica::check_dir(&config.datastore.value).map_err(|error| failed(error.into()))?;
     let (Latest { snapshot, warnings }, latest_of) = match find(&config, id)? {
         Named::Snapshot(snapshot) => (Latest { snapshot: *snapshot, warnings: Vec::new() }, None),
         Named::Latest(location) => {
