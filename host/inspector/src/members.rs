@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use numax_crdt::NodeId;
@@ -9,6 +10,9 @@ use numax_runtime::{PeerState, PeerView};
 
 use crate::Inspector;
 use crate::calls::Request;
+
+/// How long each attempt of an introduction waits for its reply. The request can overtake the link's hello, and is then dropped.
+const INTRODUCTION_TIMEOUTS_MS: [u64; 4] = [100, 500, 2_000, 10_000];
 
 impl Inspector {
     /// The other members, by id. Unlike the member list, this has those that have been down since this node started or for more
@@ -42,7 +46,13 @@ impl Inspector {
     pub fn introduce(self: &Arc<Self>, peer: NodeId) {
         if self.node.is_server && self.node.net.local_addr().is_none() {
             let this = self.clone();
-            numax_tasks::spawn(async move { this.calls.notify(peer, Request::IsServer).await });
+            numax_tasks::spawn(async move {
+                for timeout in INTRODUCTION_TIMEOUTS_MS.map(Duration::from_millis) {
+                    if this.calls.call::<()>(peer, Request::IsServer, timeout).await.is_ok() {
+                        break;
+                    }
+                }
+            });
         }
     }
 }

@@ -61,6 +61,8 @@ fn a_joined_node_replicates_without_flags_and_is_missed_after_it_stops() {
     let refusal = site.numax("import claim.jsonl --data b").expect(1, &["1 claim was refused"]).out;
     assert!(refusal.contains("claims need voters"), "{refusal}");
 
+    let known = || std::fs::read_to_string(site.path().join("a/known-nodes.json")).unwrap();
+    until("b has introduced itself", || known().contains("is_server"));
     stop(b);
     until("a misses b", || status(&site, "a").contains("! the member b has stopped"));
 }
