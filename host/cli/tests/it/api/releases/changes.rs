@@ -97,7 +97,7 @@ fn a_finished_command_holds_up_neither_a_deployment_nor_an_undo() {
     site.numax("set k 1 --family pn-counters --data c").expect(0, &[]);
     drop(alone);
     site.numax(&format!("run --data c --peer {peer} --print-gcounter k --settle-for 1s")).expect(0, &[]);
-    until("the command has left", || a.get("peers").to_string() == "[]");
+    until("the command has left", || a.get("peers") == serde_json::json!([]));
     let summary = deploy(&site, DEPLOY, "1");
     assert!(summary.contains("on 1 of 1 node") && !summary.contains("unreachable"), "{summary}");
 
