@@ -1,4 +1,4 @@
-"""The module's environment variables. They are empty during the build, so only handlers read them."""
+"""The module's environment variables. Only handlers read them, so that the top level need not run in each instance."""
 
 import os
 

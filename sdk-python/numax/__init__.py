@@ -9,8 +9,8 @@ A module defines any of these functions, and numax calls them:
 
 It registers functions at the top level: `queue`, `every`, `cron`, `watch`, `subscribe`, `on_peer`.
 
-The top level runs while the module is built. What it computes is part of the component; it can name values and register
-functions, but not call numax, and what it draws by chance or reads off a clock is frozen. Handlers can do all that. Requests
+The top level runs while the module is built, and its result is part of the component. If it reads a variable or draws random
+bytes, each instance runs it instead. It can name values and register functions, but only handlers can call numax. Requests
 are answered by instances of their own, as a rule a fresh one each: keep state in numax, not in variables.
 
 What a handler writes is one batch. An exception takes it back, and so does any answer of 500 or more. Other answers keep it.

@@ -1,6 +1,7 @@
-"""Finds what a module's top level freezes into its component: environment variables and random state.
+"""Finds what code would freeze into a component during the build: environment variables and random state.
 
-The top level runs once, during the build, with an empty environment. Every instance starts from a copy of that memory.
+The build has an empty environment, and every instance starts from a copy of its memory. `numax._guest.preload` keeps code that
+depends on either out of that memory.
 """
 
 from __future__ import annotations
@@ -16,6 +17,9 @@ from typing import Any, NamedTuple
 APP = "/app/"
 PACKAGES = "/packages/"
 
+_ACCESSORS = {__name__, "os", "posixpath", "collections.abc", "_collections_abc"}
+"""The modules that only pass on their caller's read of a variable."""
+
 _unseeded: dict[int, random.Random] = {}
 """The generators that the top level left without an explicit seed, by their id."""
 
@@ -30,11 +34,13 @@ class Read(NamedTuple):
     place: str
     """The innermost line of the project that led to it."""
     library: str
-    """The line of the library that did it, or an empty string."""
+    """The line of the package or the name of the standard module that did it, or an empty string."""
 
 
 class _Recorder:
-    def __init__(self) -> None:
+    def __init__(self, entry: str, on_read: Callable[[Read], None]) -> None:
+        self._entry = entry
+        self._on_read = on_read
         self.reads: list[Read] = []
         # The top level can keep a wrapper, as `from os import urandom` does, and call it at run time.
         self.active = True
@@ -44,22 +50,27 @@ class _Recorder:
             return
         if name == "PYTHONASYNCIODEBUG":
             return  # Every new event loop asks for it.
-        library = ""
+        library = standard_module = ""
         frame: FrameType | None = sys._getframe()
         while frame and not frame.f_code.co_filename.startswith(APP):
             code = frame.f_code
+            module = frame.f_globals.get("__name__", "")
             if not library and code.co_filename.startswith(PACKAGES):
                 library = f"{code.co_filename.removeprefix(PACKAGES)}:{frame.f_lineno}"
             elif not library and code.co_name == "<module>":
                 # A module of the standard library is being imported. Only the variables that it names can matter.
                 if kind != "variable":
                     return
-                library = frame.f_globals.get("__name__", "")
+                library = module
+            elif kind == "variable" and (module not in _ACCESSORS or code.co_name == "setdefault"):
+                # `os.environ.setdefault` reads only to configure a library, as every Django project does.
+                standard_module = standard_module or ("os" if module in _ACCESSORS else module)
             frame = frame.f_back
-        if frame:
-            read = Read(kind, name, f"{frame.f_code.co_filename.removeprefix(APP)}:{frame.f_lineno}", library)
-            if read not in self.reads:
-                self.reads.append(read)
+        place = f"{frame.f_code.co_filename.removeprefix(APP)}:{frame.f_lineno}" if frame else self._entry
+        read = Read(kind, name, place, library or standard_module)
+        if read not in self.reads:
+            self.reads.append(read)
+        self._on_read(read)
 
 
 class _WatchedVariables(MutableMapping[bytes, bytes]):
@@ -89,9 +100,12 @@ class _WatchedVariables(MutableMapping[bytes, bytes]):
 
 
 @contextmanager
-def watch() -> Iterator[list[Read]]:
-    """Records the reads of the code inside the `with` block, and notes its unseeded generators for `reseed`."""
-    recorder = _Recorder()
+def watch(entry: str, on_read: Callable[[Read], None] = lambda _: None) -> Iterator[list[Read]]:
+    """Records the reads of the code inside the `with` block, and notes its unseeded generators for `reseed`.
+
+    `entry` is the place of a read that no line of the project led to. `on_read` can raise an exception to prevent a read.
+    """
+    recorder = _Recorder(entry, on_read)
     real_urandom, real_setstate = os.urandom, random.Random.setstate
     real_seed: Callable[..., None] = random.Random.seed
 

@@ -3,17 +3,21 @@ modules do not."""
 
 from __future__ import annotations
 
+import importlib
 import os
 import sys
 import traceback
 from collections.abc import Callable
-from functools import cache
+from functools import cache, partial
 from typing import Any
 
 from numax import _frozen, _host, events, jobs
 
 module: Any = None
 """The module whose functions are called; the engine sets it."""
+
+postponed_entry = ""
+"""The name of that module if each instance imports it, because its top level reads a variable or draws random bytes."""
 
 job_types: Any = None
 """The bindings' types of `job-handler`; the engine sets them."""
@@ -27,14 +31,36 @@ after_request: list[Callable[[], None]] = []
 
 @cache
 def settle() -> None:
-    """Replaces what an instance has inherited from the build: the seeds of `random`, the arguments and the environment."""
-    events.is_built = True
+    """Replaces what an instance has inherited from the build: the seeds of `random`, the arguments and the environment.
+
+    Then runs a postponed top level.
+    """
+    global module
     _frozen.reseed()
     sys.argv[:] = _host.environment.get_arguments()
     if os.environ:
         os.environ.clear()
     for name, value in _host.environment.get_environment():
         os.environ[name] = value
+    if postponed_entry:
+        try:
+            module = importlib.import_module(postponed_entry)
+        except (Exception, SystemExit) as error:
+            raise RuntimeError(f"the module's top level failed with {error!r}") from error
+    events.is_built = True
+
+
+def http_handler() -> Callable[[Any], Any]:
+    """The module's function `http`. If the top level fails, a function that raises its error, which becomes a 500 response."""
+    try:
+        settle()
+    except RuntimeError as error:
+        return partial(_fail, error)
+    return module.http
+
+
+def _fail(error: Exception, _request: object) -> None:
+    raise error
 
 
 def end_call() -> None:
@@ -129,6 +155,9 @@ class JobHandler:
         try:
             settle()
             kind, delay_ms, reason = jobs.run_attempt(job.queue, job.id, job.payload, job.attempt)
+        except RuntimeError as error:
+            traceback.print_exc()
+            kind, delay_ms, reason = jobs.Outcome("retry", reason=str(error))
         finally:
             end_request()
         case = getattr(job_types, f"Outcome_{kind.title()}")

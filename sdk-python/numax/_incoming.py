@@ -26,9 +26,8 @@ class IncomingHandler:
 
     def handle(self, request: Any, response_out: Any) -> None:
         """Answers one request."""
-        _handlers.settle()
         try:
-            serve(_handlers.module.http, request, response_out)
+            serve(_handlers.http_handler(), request, response_out)
         finally:
             _handlers.end_request()
 

@@ -24,9 +24,8 @@ class RequestHandler:
 
     def respond(self, method: str, url: str, headers: bytes, body: bytes, out: Any) -> Any:
         """Returns the response, or None if it was sent through `out`."""
-        _handlers.settle()
         try:
-            return serve(_handlers.module.http, method, url, headers, body, out)
+            return serve(_handlers.http_handler(), method, url, headers, body, out)
         finally:
             _handlers.end_request()
 

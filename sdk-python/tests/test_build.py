@@ -115,16 +115,14 @@ class Refusals(unittest.TestCase):
 
 class Warnings(unittest.TestCase):
     def warnings(self, app: str) -> list[str]:
-        return prepare(app=app + RUN)[0]["warnings"]
+        report = prepare(app=app + RUN)[0]
+        return report["warnings"] + report["clock_warnings"]
 
     def test_what_the_build_freezes(self) -> None:
         for line, name in [
-            ("import random\nx = random.random()\n", "app.py:2: random.random"),
-            ("from random import randint as r\nx = r(1, 2)\n", "random.randint"),
             ("import time as t\nclass C:\n    now = t.time()\n", "app.py:3: time.time"),
             ("import datetime\nx = datetime.datetime.now()\n", "datetime.datetime.now"),
             ("from datetime import datetime\nx = datetime.now()\n", "datetime.datetime.now"),
-            ("import uuid\ndef f(x=uuid.uuid1()): pass\n", "uuid.uuid1"),
         ]:
             found = self.warnings(line)
             self.assertEqual(len(found), 1, (line, found))

@@ -10,7 +10,7 @@ def top_level(app, library=""):
     """Runs `app` as a build does. Returns its reads and its variables."""
     names = {}
     exec(compile(f"import copy, os, random, secrets, uuid\n{library}", "/packages/lib.py", "exec"), names)
-    with _frozen.watch() as reads:
+    with _frozen.watch("app.py") as reads:
         exec(compile(app, "/app/app.py", "exec"), names)
     return reads, names
 
@@ -27,6 +27,12 @@ class Reads(unittest.TestCase):
     def test_a_read_in_a_library_names_both_lines(self):
         reads, _ = top_level("def create():\n    load()\ncreate()", "def load(): os.getenv('A')")
         self.assertEqual(reads, [Read("variable", "A", "app.py:2", "lib.py:2")])
+
+    def test_a_read_of_the_standard_library_or_for_a_default_is_not_the_projects_own(self):
+        reads, _ = top_level("gettext.find('a', languages=None)", "import gettext")
+        self.assertIn(Read("variable", "LANGUAGE", "app.py:1", "gettext"), reads)
+        self.addCleanup(os.environ.pop, "A")
+        self.assertEqual(top_level("os.environ.setdefault('A', 'a')")[0], [Read("variable", "A", "app.py:1", "os")])
 
     def test_random_secrets_are_recorded(self):
         for app in ["os.urandom(8)", "secrets.token_hex()", "uuid.uuid4()", "random.SystemRandom().random()"]:

@@ -4,6 +4,7 @@
 """
 
 import importlib
+import importlib.util
 import inspect
 import json
 import os
@@ -45,7 +46,7 @@ host = sys.modules["numax._host"] = ModuleType("numax._host")
 vars(host).update(INTERFACES, Err=Err, common=common, environment=environment)
 
 from numax import _frozen, _handlers  # noqa: E402
-from numax._guest import archive, exchange, files, handles, imports, rehearsal, tree, warm  # noqa: E402
+from numax._guest import archive, exchange, files, handles, imports, preload, rehearsal, tree, warm  # noqa: E402
 from numax._handlers import ChangeHandler, JobHandler, Lifecycle, MessageHandler, PeerHandler, Run, TickHandler  # noqa: E402, F401
 from numax._ids import Ids  # noqa: E402
 from numax._incoming import IncomingHandler  # noqa: E402, F401
@@ -110,8 +111,8 @@ def explain(error: BaseException, reads: list[_frozen.Read]) -> str:
             text += 'For FastAPI with Pydantic 1, see "Libraries" in .numax/sdk/README.md.\n'
     elif isinstance(error, ModuleNotFoundError) and (error.name or "") not in sys.stdlib_module_names:
         text += "A package from PyPI belongs into `dependencies` under [project] in pyproject.toml.\n"
-    if any(read.name and read.name in text for read in reads):
-        text += 'No environment variable is set during the build. See "Settings and secrets" in .numax/sdk/README.md.\n'
+    if any(read.name and read.library and read.name in text for read in reads):
+        text += 'If a library needs a variable, grant it under `env` in policy.toml. See "Settings and secrets" in .numax/sdk/README.md.\n'
     return text.encode(errors="backslashreplace").decode()
 
 
@@ -174,8 +175,64 @@ def library_imports(named: list[str]) -> list[str]:
     return needed
 
 
+class Again(Exception):
+    """This engine's memory must not become the snapshot. The argument is the job for a fresh engine."""
+
+
+def is_mistake(error: BaseException) -> bool:
+    """Whether the top level would fail in this way with any variables."""
+    return isinstance(error, (ImportError, NameError, SyntaxError)) or TOP_LEVEL in str(error)
+
+
+def run_top_level(module: dict[str, Any]) -> list[_frozen.Read]:
+    """Imports the project, and returns what its libraries have read. Raises `Again` if it must run in each instance."""
+    failure, environment = None, dict(os.environ)
+    with _frozen.watch(module["entry_file"]) as reads, files.watch_left_out() as opened_files:
+        try:
+            _handlers.module = importlib.import_module(module["entry"])
+            warm.warm_up()
+        except BaseException as error:
+            failure = error
+    relevant = [read for read in reads if preload.depends_on_instance(read, module["variables"])]
+    if failure and (is_mistake(failure) or all(read.kind == "random" for read in relevant)):
+        raise Err(explain(failure, reads))
+    if not relevant:
+        for warning in module["clock_warnings"]:
+            print(f"warning: {warning}")
+        return reads
+
+    print(*preload.messages(relevant), sep="\n")
+    if opened_files:
+        raise Err(
+            f"the top level reads {opened_files[0]}, which the build leaves out of the component. Pass its content with --env, or "
+            'list the file under [tool.numax] include. See "Files" in .numax/sdk/README.md.'
+        )
+    libraries, project_modules = preload.loaded_libraries(), [*module["project_modules"], *preload.loaded_project_modules()]
+    if failure:
+        print(f"note: without variables, the top level ends with {failure!r}; the build has not checked the rest of it")
+        for name in module["required"]:
+            if name not in sys.modules and name not in sys.stdlib_module_names and not importlib.util.find_spec(name):
+                raise Err(explain(ModuleNotFoundError(f"No module named {name!r}", name=name), []))
+        libraries += [name for name in module["imported"] if name not in project_modules]
+    # A library must also see what the project sets before it imports that library.
+    variables = module["variables"] + [name for name, value in os.environ.items() if environment.get(name) != value]
+    raise Again({**module, "preload": libraries, "project_modules": project_modules, "variables": variables})
+
+
+def preload_libraries(module: dict[str, Any]) -> list[_frozen.Read]:
+    """Imports the libraries alone, and returns what they have read. Raises `Again` if one must be left to the instance."""
+    preloader = preload.Preloader(module["variables"], module["project_modules"])
+    with _frozen.watch(module["entry_file"], preloader.check) as reads:
+        accepted = preloader.import_all(module["preload"])
+    if accepted != module["preload"]:
+        raise Again({**module, "preload": accepted})
+    warm.load_mime_types()
+    _handlers.postponed_entry = module["entry"]
+    return reads
+
+
 def load_module(module: dict[str, Any]) -> None:
-    """Runs the top level of the module that this report of build.py describes."""
+    """Prepares the snapshot of the module that this report of build.py describes."""
     files.left_out.update(module["left_out"])
     archive.pack("/app", "/out/app.archive", lambda path: path.removeprefix("/app/") not in files.left_out, compress=False)
     paths, broken = {"python": "/engine/python.archive", "app": "/out/app.archive"}, {}
@@ -188,11 +245,11 @@ def load_module(module: dict[str, Any]) -> None:
     info.client_address = lambda: None  # The top level may call a WSGI or ASGI app.
     exchange.unavailable = TOP_LEVEL
     try:
-        with _frozen.watch() as reads:
-            _handlers.module = importlib.import_module(module["entry"])
-            warm.warm_up()
-    except BaseException as error:
-        raise Err(explain(error, reads)) from None
+        reads = preload_libraries(module) if "preload" in module else run_top_level(module)
+    except Again as again:
+        Path("/out/again.json").write_text(json.dumps(again.args[0]))
+        sys.stdout.flush()
+        return
     for package, hint in broken.items():
         if package in module["required"]:
             raise Err(hint)

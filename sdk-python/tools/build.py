@@ -2,9 +2,10 @@
 
     build.py PROJECT ENTRY OUT REPORT RULES
 
-copies the project into OUT. RULES is JSON with the fields of a `Selection`. It writes into REPORT, as JSON, the module to import,
-the interfaces that it imports and exports, the files to leave out, and the warnings for its author. Messages for people go
-to standard error; the exit status is 1 when they say what is wrong. Needs Python 3.10 and no packages.
+copies the project into OUT. RULES is JSON with the fields of a `Selection`, and the granted `variables`.
+It writes into REPORT, as JSON, the module to import, the interfaces that it imports and exports, the files to leave out, and the
+warnings for its author. Messages for people go to standard error; the exit status is 1 when they say what is wrong.
+Needs Python 3.10 and no packages.
 """
 
 from __future__ import annotations
@@ -61,17 +62,12 @@ SPELLED_OUT = {name for interface in ("sql", "expiring", "claims", "blobs", "cry
 ALWAYS = ["environment", "turn"]
 """Interfaces that the SDK itself needs. There is nothing to grant for them."""
 
-FROZEN = {
-    "random": "draws its numbers while the module is built: every instance gets the same",
-    "uuid": "draws its numbers while the module is built: every instance gets the same",
-    "time": "reads the clock of the build",
-    "datetime": "reads the clock of the build",
-}
-"""What top-level code should not use, and why. `numax._frozen` finds uses of the environment and of `os.urandom`."""
+CLOCKS = {"time", "datetime"}
+"""The modules that give top-level code the time of the build. `numax._frozen` finds uses of the environment and of randomness."""
 
-HARMLESS = {"datetime.timedelta", "datetime.timezone", "datetime.date", "datetime.time", "datetime.datetime", "uuid.UUID",
-    "random.Random", "random.SystemRandom", "uuid.uuid4", "datetime.datetime.fromisoformat", "datetime.datetime.strptime", "time.sleep"}
-"""What is of those modules and does not ask the system, or is left to `numax._frozen`."""
+HARMLESS = {"datetime.timedelta", "datetime.timezone", "datetime.date", "datetime.time", "datetime.datetime",
+    "datetime.datetime.fromisoformat", "datetime.datetime.strptime", "time.sleep"}
+"""The functions of those modules that do not read the clock."""
 
 MISSING = {"ctypes", "lzma", "bz2", "mmap"}
 """Parts of the standard library that do not exist for WebAssembly."""
@@ -86,6 +82,7 @@ class Source:
 
     def __init__(self, path: Path, shown: str) -> None:
         self.shown = shown
+        self.module = ".".join(Path(shown).with_suffix("").parts)
         try:
             self.tree = ast.parse(path.read_bytes(), shown)
         except SyntaxError as error:
@@ -156,13 +153,15 @@ class Source:
             if isinstance(word, str):
                 yield word
 
-    def warnings(self) -> Iterator[str]:
-        """What works otherwise than it looks."""
+    def clock_warnings(self) -> Iterator[str]:
+        """The engine prints these if the top level runs only during the build."""
         for node in at_top(self.tree):
             name = self.dotted(node.func) if isinstance(node, ast.Call) else None
-            why = name and FROZEN.get(name.partition(".")[0])
-            if why and name not in HARMLESS:
-                yield f"{self.at(node)}: {name} at the top level {why}. Call it in a handler."
+            if name and name.partition(".")[0] in CLOCKS and name not in HARMLESS:
+                yield f"{self.at(node)}: {name} at the top level reads the clock of the build. Call it in a handler."
+
+    def warnings(self) -> Iterator[str]:
+        """The imports that cannot work."""
         for statement in ast.walk(self.tree):
             for module in imported(statement):
                 if module.partition(".")[0] in MISSING:
@@ -259,13 +258,16 @@ def prepare(project: Path, entry: Path, out: Path, selection: Selection) -> dict
     interfaces = [name for name, offered in INTERFACES.items() if not used.isdisjoint(offered)]
     selection.sources = [project / f.shown for f in files]
     warnings = [w for f in files for w in f.warnings()] + selection.copy(out)
-    name = ".".join(entry.relative_to(project).with_suffix("").parts)
     return {
-        "entry": name,
+        "entry": files[0].module,
+        "entry_file": files[0].shown,
+        "project_modules": [f.module.removesuffix(".__init__") for f in files],
         "imports": ALWAYS + interfaces,
         "exports": found,
         "sources": [str(project / f.shown) for f in files],
         "warnings": list(dict.fromkeys(warnings)),
+        "clock_warnings": list(dict.fromkeys(w for f in files for w in f.clock_warnings())),
+        "imported": sorted({module for f in files for module in f.modules()}),
         "modules": sorted({module.partition(".")[0] for f in files for module in f.modules()}),
         "required": sorted({module for f in files for module in required(f.tree)}),
         "left_out": selection.left_out,
@@ -283,7 +285,7 @@ def main() -> None:
         sys.exit(str(error))
     except OSError as error:
         sys.exit(f"cannot copy the module's sources to {out}: {error}")
-    report.write_text(json.dumps(result), encoding="utf-8")
+    report.write_text(json.dumps({**result, "variables": rules["variables"]}), encoding="utf-8")
 
 
 if __name__ == "__main__":

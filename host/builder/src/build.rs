@@ -66,9 +66,6 @@ pub fn build(dir: &Path, mut options: BuildOptions) -> Result<BuildOutput, Build
     let policy = policy::ensure(&project, &wasm)?;
     policy::unasked(&project, &wasm).iter().for_each(|line| ctx.output(line));
     ctx.warn(&files::publish_with_warnings(&project, &wasm)?);
-    if project.language == Language::Python {
-        ctx.warn(&frozen_warnings(&wasm)?);
-    }
     if options.precompile {
         ctx.step("compile it for this machine");
         let bytes = fs::read(&wasm).map_err(BuildError::io("read", &wasm))?;
@@ -77,14 +74,6 @@ pub fn build(dir: &Path, mut options: BuildOptions) -> Result<BuildOutput, Build
     }
     let sources = [inputs.into_trees(), toolchain.imported(&mut ctx)].concat();
     Ok(BuildOutput { wasm, policy, cached, language: project.language, sources })
-}
-
-/// Warnings about the variables and random bytes that the module's top level read.
-fn frozen_warnings(wasm: &Path) -> Result<Vec<String>, BuildError> {
-    let policy = Policy::load_beside(wasm).unwrap_or_else(|_| Policy::default_denied());
-    let artifact = Artifact::without_policy(wasm)?;
-    let warnings = artifact.surface().frozen.iter().filter_map(|read| read.build_warning(&policy));
-    Ok(warnings.map(|warning| format!("warning: {warning}")).collect())
 }
 
 /// Refuses an output path that is probably a mistake, such as `--out main.py` or a folder.

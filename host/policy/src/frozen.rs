@@ -1,7 +1,7 @@
 //! Values that a module read while it was built, and that are therefore fixed in its component.
 //!
-//! A Python module's top level runs during the build, with an empty environment. `numax build` records what it read in a
-//! custom section. The build and the node both warn from that record, so a cached or copied component warns too.
+//! Python code runs during the build, with an empty environment. `numax build` records what the code in the snapshot has
+//! read in a custom section. A node refuses to give the module such a variable, because the code would not see it.
 
 use crate::Policy;
 use serde::Deserialize;
@@ -12,8 +12,6 @@ pub const SECTION: &str = "numax:frozen-reads";
 /// A larger section is ignored. This is enough for several thousand reads.
 const MAX_SECTION_BYTES: usize = 1 << 20;
 
-const ADVICE: &str = "see \"Settings and secrets\" in .numax/sdk/README.md";
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Kind {
@@ -21,7 +19,7 @@ enum Kind {
     Variable,
     /// The environment was listed or copied.
     Environment,
-    /// Random bytes were drawn from the system.
+    /// Random bytes were drawn from the system. Only components of earlier releases have this.
     Random,
 }
 
@@ -46,28 +44,6 @@ pub(crate) fn parse(section: &[u8]) -> Vec<FrozenRead> {
 }
 
 impl FrozenRead {
-    /// What `numax build` tells the author. Libraries look for many variables that nobody sets, so those are reported
-    /// only if the policy grants them.
-    #[must_use]
-    pub fn build_warning(&self, policy: &Policy) -> Option<String> {
-        let location = self.location();
-        let what = match self.kind {
-            Kind::Variable if !self.library.is_empty() && !policy.env_allowed(&self.name) => return None,
-            Kind::Variable => format!("the variable {}", self.name.escape_debug()),
-            Kind::Environment => "the environment".to_owned(),
-            Kind::Random => {
-                return Some(format!(
-                    "{location} draws random bytes during the build. They are stored in the component, and every \
-                     instance gets the same ones. Draw them in a handler, or pass a secret with --env; {ADVICE}"
-                ));
-            }
-        };
-        Some(format!(
-            "{location} reads {what} during the build, when no variable is set. That code will not see values \
-             from --env. Read them in a handler; {ADVICE}"
-        ))
-    }
-
     fn missed(&self, variable: &str) -> bool {
         self.kind == Kind::Environment || (self.kind == Kind::Variable && self.name == variable)
     }
@@ -80,15 +56,17 @@ impl FrozenRead {
     }
 }
 
-/// What a node logs when it gives `variable` to a module that looked for it during the build.
+/// The patterns of the variables that a policy grants. The build leaves code that reads one to each instance.
 #[must_use]
-pub fn start_warning(reads: &[FrozenRead], variable: &str) -> Option<String> {
+pub fn granted_variables(policy: &Policy) -> Vec<String> {
+    policy.env.iter().map(ToString::to_string).collect()
+}
+
+/// Where a module looked for `variable` during the build. That code would keep its default, whatever a node sets.
+#[must_use]
+pub fn missed_at(reads: &[FrozenRead], variable: &str) -> Option<String> {
     let missed = reads.iter().filter(|read| read.missed(variable));
-    let location = missed.min_by_key(|read| read.kind != Kind::Variable)?.location();
-    Some(format!(
-        "{variable} is set, but {location} read the environment during the build and did not see it. The module may \
-         be running with a default value. Read the variable in a handler; {ADVICE}"
-    ))
+    missed.min_by_key(|read| read.kind != Kind::Variable).map(FrozenRead::location)
 }
 
 #[cfg(test)]
@@ -96,13 +74,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_variable_that_a_library_read_is_reported_only_when_granted_or_set() {
+    fn a_read_misses_its_own_variable_and_a_listing_misses_all() {
         let reads = parse(br#"[{"kind":"variable","name":"KEY","place":"a\n.py:1","library":"lib.py:2"}]"#);
-        let granted = Policy::parse("version = 1\n[capabilities]\nenv = [\"KEY\"]\n", "policy.toml").unwrap();
-        assert_eq!(reads[0].build_warning(&Policy::default_denied()), None);
-        assert!(reads[0].build_warning(&granted).unwrap().starts_with(r"a\n.py:1 (through lib.py:2) reads"));
-        assert!(start_warning(&reads, "KEY").unwrap().starts_with("KEY is set"));
-        assert_eq!(start_warning(&reads, "OTHER"), None);
+        assert_eq!(missed_at(&reads, "KEY").unwrap(), r"a\n.py:1 (through lib.py:2)");
+        assert_eq!(missed_at(&reads, "OTHER"), None);
+        let reads = parse(br#"[{"kind":"environment","name":"","place":"a.py:1","library":""}]"#);
+        assert_eq!(missed_at(&reads, "OTHER").unwrap(), "a.py:1");
         assert_eq!(parse(b"not JSON"), []);
     }
 }

@@ -8,7 +8,7 @@ import os
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from functools import update_wrapper
 from typing import Any
 
@@ -290,6 +290,25 @@ def _open_file(
     text: Any = io.TextIOWrapper(buffered, encoding, errors, newline, line_buffering=buffering == 1)
     text.mode = mode
     return text
+
+
+@contextmanager
+def watch_left_out() -> Iterator[list[str]]:
+    """Lists the project's files that the code in the `with` block opens although they are not in the component."""
+    opened: list[str] = []
+    host_open: Callable[..., Any] = _host_open
+
+    def watched(file: Any, *args: Any) -> Any:
+        stream = host_open(file, *args)
+        if (path := _Path(file).absolute).startswith("/app/"):
+            opened.append(path.removeprefix("/app/"))
+        return stream
+
+    globals()["_host_open"] = watched
+    try:
+        yield opened
+    finally:
+        globals()["_host_open"] = host_open
 
 
 def install() -> None:

@@ -30,8 +30,7 @@ def warm_up() -> None:
         for module in modules if library in sys.modules else ():
             with suppress(Exception):
                 importlib.import_module(module)
-    if (mimetypes := sys.modules.get("mimetypes")) and not getattr(mimetypes, "inited", True):
-        mimetypes.init()
+    load_mime_types()
     for app in _instances("flask", "Flask"):
         app.url_map.update()
         app.jinja_env  # noqa: B018 (the property creates it)
@@ -45,6 +44,11 @@ def warm_up() -> None:
             for name in environment.list_templates(extensions=("html", "j2", "jinja", "jinja2", "txt", "xml"))[:100]:
                 with suppress(Exception):
                     environment.get_template(name)
+
+
+def load_mime_types() -> None:
+    if (mimetypes := sys.modules.get("mimetypes")) and not getattr(mimetypes, "inited", True):
+        mimetypes.init()
 
 
 def prepare_heap() -> None:

@@ -1,4 +1,5 @@
 //! Python guests: the module's top level runs in CPython for WebAssembly, and the component is a snapshot of that.
+//! If the top level reads a variable or draws random bytes, the snapshot has only its libraries, and each instance runs it.
 //!
 //! componentize-py comes from PyPI, once a user, in an exact version with hashes. The SDK in the component is the one
 //! inside this program, so it fits the WIT; the package `numax` in a developer's environment is there for editors and type
@@ -10,7 +11,7 @@ use crate::output::{Output, scratch};
 use crate::uses::Uses;
 use crate::wit::internal;
 use crate::{BuildCtx, BuildError, Language, Project, sdk};
-use numax_policy::Policy;
+use numax_policy::{Policy, frozen};
 use serde::Deserialize;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -56,6 +57,7 @@ impl Toolchain for Python {
         inputs.tree(&project.dir).fact("tools", tools::hash());
         inputs.fact("locks", locks::is_granted(project).to_string());
         inputs.fact("folders", format!("{:?}", [true, false].map(|write| policy_folders(project, write))));
+        inputs.fact("variables", format!("{:?}", policy_variables(project)));
         for (name, text) in sdk::files(Language::Python) {
             inputs.fact(*name, *text);
         }
@@ -75,6 +77,7 @@ impl Toolchain for Python {
         let rules = serde_json::json!({
             "written": policy_folders(project, true),
             "granted": policy_folders(project, false),
+            "variables": policy_variables(project),
             "include": manifest.include,
             "exclude": manifest.exclude,
         });
@@ -99,10 +102,20 @@ impl Toolchain for Python {
     }
 }
 
+/// The project's policy. An invalid one is reported after the build.
+fn policy(project: &Project) -> Option<Policy> {
+    let own = numax_policy::in_project(&project.dir, &project.name).into_iter().find(|file| file.is_file());
+    Policy::load(&own?).ok()
+}
+
+/// The patterns of the variables that the project's policy grants. Code that reads one must run in each instance.
+fn policy_variables(project: &Project) -> Vec<String> {
+    policy(project).map(|policy| frozen::granted_variables(&policy)).unwrap_or_default()
+}
+
 /// The writable or the read-only folders that the project's policy grants. They hold data, so the build does not pack them.
 fn policy_folders(project: &Project, write: bool) -> Vec<String> {
-    let own = numax_policy::in_project(&project.dir, &project.name).into_iter().find(|file| file.is_file());
-    let Some(Ok(policy)) = own.map(|file| Policy::load(&file)) else { return Vec::new() };
+    let Some(policy) = policy(project) else { return Vec::new() };
     let folders = policy.fs().iter().filter(|folder| folder.write == write);
     folders.map(|folder| folder.path().to_string_lossy().into_owned()).collect()
 }

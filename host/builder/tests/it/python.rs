@@ -87,10 +87,9 @@ fn a_syntax_error_is_shown_where_it_is() {
 #[test]
 fn what_top_level_code_may_not_do_is_explained() {
     if python() {
-        let app = "import random\nfrom numax import Counter\n\nseed = random.random()\nCounter('x').increment()\n\n\n\
+        let app = "import os\nfrom numax import Counter\n\nkey = os.getenv('KEY')\nCounter('x').increment()\n\n\n\
                    def run():\n    import uuid\n";
-        let (steps, error) = failure("py-top-level", app);
-        assert!(steps.contains("warning: app.py:4: random.random at the top level"), "{steps}");
+        let (_, error) = failure("py-top-level", app);
         assert!(error.contains("File \"app.py\", line 5") && error.contains("cannot call numax"), "{error}");
     }
 }

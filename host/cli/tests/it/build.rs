@@ -83,7 +83,7 @@ fn javascript_uploads_arrive_intact() {
 }
 
 #[test]
-fn python_reseeds_generators_and_reports_what_the_build_froze() {
+fn python_has_no_secret_from_the_build() {
     if !there("python3") {
         return;
     }
@@ -91,41 +91,59 @@ fn python_reseeds_generators_and_reports_what_the_build_froze() {
     let project = &folder.path().join("app");
     write(project, "app.py", include_str!("../apps/frozen/app.py"));
     write(project, "pyproject.toml", "[project]\ndependencies = ['flask==3.1.2']\n");
-    let grants = "time = true\nenv = ['FLASK_SECRET_KEY', 'REGION']\n";
+    let grants = "time = true\nenv = ['SECRET_KEY', 'FLASK_TEA', 'REGION']\n";
     write(project, "policy.toml", [POLICY, grants].concat());
-    let warnings = [
-        "app.py:9 (through flask/config.py:",
-        "app.py:10 reads the variable REGION",
-        "app.py:11 draws random bytes",
-    ];
-    for cached in [false, true] {
-        let built = numax(project, "build --json").expect(0, &warnings);
-        assert_eq!(serde_json::from_str::<serde_json::Value>(&built.out).unwrap()["cached"], cached);
-        assert_eq!(built.err.matches("warning:").count(), warnings.len(), "{}", built.err);
+    numax(project, "build").expect(0, &["app.py:9 reads SECRET_KEY", "ends with KeyError('REGION')"]);
+    let flags = ["--env", "SECRET_KEY=hunter2", "--env", "FLASK_TEA=green", "--env", "REGION=north"];
+    let (node, address) = serve(project, &flags);
+    assert_eq!(post(&address, "/settings", b""), (200, b"hunter2 green north".into()));
+    let [first, second] = [(); 2].map(|()| post(&address, "/token", b""));
+    assert!(first.0 == 200 && second.0 == 200 && first != second, "{first:?} {second:?}");
+    drop(node);
+
+    // A top level that fails in an instance fails its request.
+    let (mut node, address) = serve(project, &[]);
+    assert_eq!(post(&address, "/settings", b"").0, 500);
+    node.line("KeyError");
+    drop(node);
+
+    write(project, "server.key", "secret");
+    write(project, "app.py", "import os\nopen('/app/server.key')\nKEY = os.urandom(8)\ndef run(): pass\n");
+    numax(project, "build")
+        .expect(1, &["app.py:3 draws other random bytes", "the top level reads server.key"]);
+    write(project, "app.py", "import os\nKEY = os.environ['KEY']\nimport absent\ndef run(): pass\n");
+    numax(project, "build").expect(1, &["No module named 'absent'"]);
+}
+
+#[test]
+fn python_keeps_a_top_level_without_secrets_in_the_snapshot() {
+    if !there("python3") {
+        return;
     }
-    let flags = ["--env", "FLASK_SECRET_KEY=hunter2", "--env", "REGION=north"];
-    let (mut node, address) = serve(project, &flags);
-    assert!(!node.line("FLASK_SECRET_KEY is set, but app.py:9").contains("hunter2"));
-    node.line("REGION is set, but app.py:10");
+    let folder = tempfile::tempdir().unwrap();
+    let project = &folder.path().join("app");
+    let app = "import os, random\n\
+               os.environ.setdefault('MODE', 'test')\n\
+               generators = {'/seeded': random.Random(7), '/unseeded': random.Random()}\n\
+               def http(request): return str(generators[request.path].random())\n";
+    write(project, "app.py", app);
+    write(project, "policy.toml", POLICY);
+    let built = numax(project, "build").expect(0, &[]);
+    assert!(!built.err.contains("each instance"), "{}", built.err);
+    let (node, address) = serve(project, &[]);
     let [first, second] = [(); 2].map(|()| post(&address, "/unseeded", b""));
     assert!(first.0 == 200 && second.0 == 200 && first != second, "{first:?} {second:?}");
     assert_eq!(post(&address, "/seeded", b""), (200, b"0.32383276483316237".into()));
     drop(node);
 
-    // The manual's recipe gets the real key, without a warning.
-    let manual = fs::read_to_string(project.join(".numax/sdk/README.md")).unwrap();
-    let recipe = manual.split("```").find(|block| block.contains("import Flask")).unwrap();
-    let route = "app.secret_key = 'dev'\n@app.post('/')\ndef key(): return app.secret_key\n";
-    write(project, "app.py", [recipe.trim_start_matches("python"), route].concat());
-    let built = numax(project, "build").expect(0, &[]);
-    assert!(!built.err.contains("warning"), "{}", built.err);
-    let (mut node, address) = serve(project, &flags);
-    assert_eq!(post(&address, "/", b""), (200, b"hunter2".into()));
-    node.signal("TERM");
-    assert!(!node.end().err.contains("is set, but"));
-
-    write(project, "app.py", "import os\nKEY = os.environ['KEY']\ndef run(): pass\n");
-    numax(project, "build").expect(1, &["KeyError", "No environment variable is set during the build"]);
+    // The build did not know of this grant, so the snapshot would ignore the variable.
+    let granted = [POLICY, "env = ['MODE']\n"].concat();
+    write(project, "dist/app.policy.toml", &granted);
+    numax(project, "run dist/app.wasm --http 127.0.0.1:0 --env MODE=production")
+        .expect(1, &["app would ignore MODE, because app.py:2"]);
+    fs::remove_dir_all(project.join("dist")).unwrap();
+    write(project, "policy.toml", granted);
+    numax(project, "build").expect(0, &["reads MODE, so each instance runs"]);
 }
 
 #[test]

@@ -18,6 +18,19 @@ pub enum ModuleError {
     /// A variable that it names.
     #[error(transparent)]
     Variable(#[from] crate::variables::VariableError),
+    /// It is given a variable that its code has already read during the build.
+    #[error(
+        "{name} would ignore {variable}, because {location} read the environment during the build; grant \
+         {variable} by name under `env` in the project's policy.toml, and run `numax build` again"
+    )]
+    Frozen {
+        /// The module's name.
+        name: String,
+        /// The variable's name.
+        variable: String,
+        /// The line of the module that read it.
+        location: String,
+    },
     /// A command is given something that its policy does not grant.
     #[error(
         "{name} was given {what}, which its policy does not grant; add {key} = true under [capabilities]"

@@ -286,8 +286,8 @@ async fn load_with_inputs(
         };
         let artifact = Artifact::of_file(&config.path, bytes, policy.on_hosts(&config.hosts), options)?;
         for (variable, _) in env.iter().filter(|(variable, _)| artifact.policy().env_allowed(variable)) {
-            if let Some(warning) = numax_policy::frozen::start_warning(&artifact.surface().frozen, variable) {
-                tracing::warn!("{name}: {warning}");
+            if let Some(location) = numax_policy::frozen::missed_at(&artifact.surface().frozen, variable) {
+                return Err(ModuleError::Frozen { name: name.clone(), variable: variable.clone(), location });
             }
         }
         let module = artifact.signed(verified.is_some()).load(&engine)?;

@@ -12,7 +12,9 @@ pub fn of_module(error: ModuleError) -> Problem {
         ModuleError::Policy(PolicyError::Missing { .. }) | ModuleError::Signature(_) => 403,
         ModuleError::Run { source: RunError::Denied(_), .. } | ModuleError::Input { .. } => 403,
         ModuleError::Run { source: RunError::Copies(_) | RunError::LockUnconfirmed(_), .. } => 504,
-        ModuleError::Run { .. } | ModuleError::Load(LoadError::CoreModule { .. }) => 422,
+        ModuleError::Run { .. }
+        | ModuleError::Frozen { .. }
+        | ModuleError::Load(LoadError::CoreModule { .. }) => 422,
         ModuleError::Unknown { .. } => 404,
         _ => 503,
     };
@@ -22,7 +24,10 @@ pub fn of_module(error: ModuleError) -> Problem {
 /// For an uploaded module, where invalid files are the client's error.
 pub(crate) fn of_upload(error: ModuleError) -> Problem {
     let status = match &error {
-        ModuleError::Policy(_) | ModuleError::Signature(_) | ModuleError::Load(_) => 422,
+        ModuleError::Policy(_)
+        | ModuleError::Signature(_)
+        | ModuleError::Load(_)
+        | ModuleError::Frozen { .. } => 422,
         ModuleError::Input { .. } => 403,
         ModuleError::Start(StartError::Route { .. }) => 409,
         ModuleError::Start(_)

@@ -1,4 +1,5 @@
 from app import orders
+from django.conf import settings
 from django.http import Http404, HttpResponse
 from django.shortcuts import render
 from django.urls import path
@@ -13,6 +14,7 @@ def order(_request):
 urlpatterns = [
     path("order", order),
     path("orders", lambda request: HttpResponse(orders.get())),
+    path("secret", lambda request: HttpResponse(settings.SECRET_KEY)),
     path("page", lambda request: render(request, "page.html", {"name": gettext("Monday")})),
     path("upload", lambda request: HttpResponse(len(request.FILES["f"].read()))),
 ]

@@ -39,6 +39,10 @@ const ENGINE: &str = "engine.wasm";
 const LOADER: &str = "loader.wasm";
 const STDLIB: &str = "python.archive";
 
+/// What the engine writes if its memory must not become the snapshot: the job for a fresh instance. Each further job
+/// imports fewer libraries, so the series ends. See `numax/_guest/preload.py`.
+const NEXT_JOB: &str = "again.json";
+
 /// How long compiling the standard library or a project's packages to bytecode may take. Ten seconds are usual.
 const PACKING: Duration = Duration::from_secs(900);
 
@@ -117,19 +121,29 @@ impl Engine {
     ) -> Result<Snapshot, BuildError> {
         let (packages, out) = (work.join(PACKAGES), temporary.join("out"));
         fs::create_dir_all(&out).map_err(BuildError::io("create", &out))?;
-        let done = crate::cache::compiler()?.preinitialise(&Preinit {
-            component: &self.read(LOADER)?,
-            argument: report,
-            read: &[
-                ("/app", temporary.join("source")),
-                ("/packages", packages.clone()),
-                ("/engine", self.0.clone()),
-            ],
-            write: &[("/out", out.clone())],
-            limit: crate::lang::TOP_LEVEL,
-        });
-        done.output.lines().for_each(|line| ctx.output(line));
-        let memory = done.memory.map_err(|said| BuildError::TopLevel(said.trim_end().to_owned()))?;
+        let loader = self.read(LOADER)?;
+        let next_job = out.join(NEXT_JOB);
+        let mut job = report.to_owned();
+        let memory = loop {
+            let done = crate::cache::compiler()?.preinitialise(&Preinit {
+                component: &loader,
+                argument: &job,
+                read: &[
+                    ("/app", temporary.join("source")),
+                    ("/packages", packages.clone()),
+                    ("/engine", self.0.clone()),
+                ],
+                write: &[("/out", out.clone())],
+                limit: crate::lang::TOP_LEVEL,
+            });
+            done.output.lines().for_each(|line| ctx.output(line));
+            let memory = done.memory.map_err(|said| BuildError::TopLevel(said.trim_end().to_owned()))?;
+            if !next_job.is_file() {
+                break memory;
+            }
+            job = fs::read_to_string(&next_job).map_err(BuildError::io("read", &next_job))?;
+            fs::remove_file(&next_job).map_err(BuildError::io("remove", &next_job))?;
+        };
         let mut archives = vec![
             Archive { import: "read-python", bytes: self.read(STDLIB)? },
             Archive { import: "read-app", bytes: read(&out.join("app.archive"))? },

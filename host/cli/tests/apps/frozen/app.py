@@ -1,17 +1,25 @@
-"""Reads settings and makes random generators at its top level, which runs during the build."""
+"""Reads settings and draws random bytes at its top level, so each instance runs it."""
 
 import os
-import random
 
+import numax
 from flask import Flask
 
 app = Flask(__name__)
+app.secret_key = os.environ.get("SECRET_KEY", "dev")
 app.config.from_prefixed_env()
-REGION = os.getenv("REGION", "default")
-TOKEN = os.urandom(8)
-unseeded = random.Random()
-seeded = random.Random(7)
+REGION = os.environ["REGION"]
+TOKEN = os.urandom(8).hex()
 
 
-def http(request):
-    return str((seeded if request.path == "/seeded" else unseeded).random())
+@app.post("/settings")
+def settings():
+    return f"{app.secret_key} {app.config['TEA']} {REGION}"
+
+
+@app.post("/token")
+def token():
+    return TOKEN
+
+
+http = numax.wsgi(app)
