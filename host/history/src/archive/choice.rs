@@ -114,11 +114,7 @@ impl Plan {
         self.candidates()
             .filter(|part| !self.revocations.is_revoked(part.node()))
             .for_each(|part| admitted.merge(&part.writes));
-        for part in self.parts.iter_mut().filter(|part| part.is_candidate()) {
-            // A peer has confirmed every write of a node that handed over, even if that peer's archive lags.
-            let fills_in = part.has_handed_over && !admitted.covers_vector(&part.writes);
-            part.is_revoked = self.revocations.is_revoked(part.node()) && !fills_in;
-        }
+        self.mark_revoked(&admitted);
         let is_revoked = |part: &Part| part.is_revoked;
         self.candidates().filter(|part| !part.is_revoked).for_each(|part| admitted.merge(&part.writes));
         self.rule_out_later();
@@ -149,6 +145,25 @@ impl Plan {
             return Err(self.refusal(reason, advice));
         }
         Ok(())
+    }
+
+    /// Marks the periods of revoked nodes, except those that fill in for archives that lag. `admitted` has the other nodes' writes.
+    fn mark_revoked(&mut self, admitted: &VersionVector) {
+        let at_ms = self.at_ms.unwrap_or(u64::MAX);
+        let is_revoked = |part: &Part| part.is_candidate() && self.revocations.is_revoked(part.node());
+        // The restore skips these periods later, and with them their records of rollbacks.
+        let revoked: Vec<&Part> =
+            self.parts.iter().filter(|part| is_revoked(part) && part.period.from_ms <= at_ms).collect();
+        // A peer has confirmed every write of a node that handed over, even if that peer's archive lags.
+        let fills_in = |part: &Part| {
+            part.has_handed_over
+                && !admitted.covers_vector(&part.writes)
+                && !lineage::was_rolled_back(part, &revoked)
+        };
+        let marks: Vec<bool> = self.parts.iter().map(|part| is_revoked(part) && !fills_in(part)).collect();
+        for (part, mark) in self.parts.iter_mut().zip(marks) {
+            part.is_revoked = mark;
+        }
     }
 
     fn rule_out_later(&mut self) {

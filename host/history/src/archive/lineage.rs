@@ -126,6 +126,22 @@ fn may_be_rollback(parts: &[Part], earlier: &Part, later: &Part) -> bool {
         && !candidates(parts).any(came_back)
 }
 
+/// Whether a restore in one of `others` has left writes of `part` out on purpose, and they never came back there.
+pub(super) fn was_rolled_back(part: &Part, others: &[&Part]) -> bool {
+    let mut lacking =
+        others.iter().enumerate().filter(|(_, later)| !later.writes.covers_vector(&part.writes));
+    lacking.any(|(position, later)| {
+        let mut earlier = others.iter().take(position).filter(|earlier| earlier.node() == later.node());
+        let had_all = earlier.any(|earlier| earlier.writes.covers_vector(&part.writes));
+        let mut restores = later.restores().iter().filter(|restore| restore.done_ms >= part.ended_ms);
+        restores.any(|restore| match restore.intent {
+            Intent::Latest => false,
+            Intent::Snapshot => had_all,
+            Intent::Rollback => true,
+        })
+    })
+}
+
 /// Rules out the copies that nobody used, and what rollbacks have left behind.
 pub(super) fn leave_out(parts: &mut [Part]) {
     let is_unused = |fork: &&Fork<'_>| {

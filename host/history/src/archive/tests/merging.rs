@@ -185,6 +185,35 @@ fn a_node_that_handed_over_fills_in_for_archives_that_lag() {
 }
 
 #[test]
+fn a_node_that_handed_over_does_not_undo_a_rollback_by_a_node_that_is_now_revoked() {
+    for intent in [Intent::Rollback, Intent::Snapshot] {
+        let world = World::new();
+        let first = world.start(1);
+        let retiring = world.start(2);
+        let before = first.write();
+        retiring.fetch(&first);
+        retiring.write();
+        first.fetch(&retiring);
+        world.clocks.retire(1, 2);
+        world.clocks.retire(2, 2);
+        for node in [retiring, first] {
+            node.archive();
+            node.close();
+        }
+
+        world.restore(1, Some(before)).unwrap();
+        world.clocks.facts.lock().get_mut(&id(1)).unwrap().restores[0].intent = intent;
+        let rolled_back = world.start(1);
+        world.clocks.retire(3, 1);
+        let successor = world.start(3);
+        successor.fetch(&rolled_back);
+        rolled_back.close();
+        successor.archive();
+        assert_eq!(world.merged(None).unwrap().0, 1, "{intent:?}");
+    }
+}
+
+#[test]
 fn an_archive_without_the_clusters_name_belongs_to_the_cluster_with_its_id() {
     let world = World::new();
     world.clocks.facts.lock().entry(id(1)).or_default().name = Some("shop".to_owned());
