@@ -41,6 +41,9 @@ pub enum NodeError {
          firewall. The first node of a new cluster needs no --peer"
     )]
     NoPeer,
+    /// An empty node is still fetching its peers' data.
+    #[error("this node has no data yet; it is fetching it from its peers, so try again when it is ready")]
+    NoData,
     /// The log cannot be written any more, for this reason.
     #[error("the node has stopped because its log has failed: {0}; check the disk, and start the node again")]
     LogFailed(String),

@@ -42,6 +42,10 @@ const HANDOVER_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long an empty node waits for its first peer before it says so. A node dials its peers about every 3 s.
 const FIRST_PEER_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// For this long after the start of an empty node, requests wait for its data. Later they are refused. It is a little more than the
+/// 10 s for which a node that only uses discovery looks for a peer.
+const FIRST_DATA_TIMEOUT: Duration = Duration::from_secs(12);
+
 /// A running node. Clones are the same node.
 #[derive(Clone)]
 pub struct Node {
@@ -205,6 +209,17 @@ impl Node {
     /// Why it cannot be opened.
     pub async fn open(&self) -> Result<Replica, NodeError> {
         Ok(self.datastore.open().await?.replica.clone())
+    }
+
+    /// Opens the datastore for a read whose result would be wrong before an empty node has fetched its peers' data.
+    pub(crate) async fn open_with_data(&self) -> Result<Replica, NodeError> {
+        if let Some((cluster, deadline)) = self.cluster.as_ref().zip(self.first_data_deadline()) {
+            let fetched = tokio::time::timeout_at(deadline.into(), cluster.caught_up()).await;
+            fetched.map_err(|_| {
+                if self.waits_for_first_peer() { NodeError::NoPeer } else { NodeError::NoData }
+            })?;
+        }
+        self.open().await
     }
 
     /// The settings in force, of which the live ones follow their file.
@@ -510,6 +525,11 @@ impl Backend for Node {
             cluster.caught_up().await;
         }
         self.datastore.open_for_module().await.map(|open| open.replica.clone())
+    }
+
+    fn first_data_deadline(&self) -> Option<Instant> {
+        let fetching = self.cluster.as_ref().filter(|cluster| !cluster.is_caught_up())?;
+        Some(fetching.started + FIRST_DATA_TIMEOUT)
     }
 
     async fn node_id(&self) -> Result<NodeId, String> {

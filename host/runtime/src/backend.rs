@@ -36,6 +36,11 @@ pub trait Backend: Send + Sync + 'static {
     /// Why there is no datastore, in words for the guest's developer.
     async fn replica(&self) -> Result<Replica, String>;
 
+    /// While an empty node has not fetched its peers' data: the time until which a request may wait for that.
+    fn first_data_deadline(&self) -> Option<Instant> {
+        None
+    }
+
     /// This node's id. It needs the identity that lives beside the datastore, so it may open that.
     ///
     /// # Errors

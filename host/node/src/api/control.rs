@@ -250,10 +250,10 @@ impl RuntimeControl for Modules {
         let location = location.map(|text| text.parse::<Location>()).transpose();
         let location = location.map_err(|error| Problem::usage(error.to_string()))?;
         let config = self.config().clone();
+        let replica = self.node().open_with_data().await.map_err(unavailable)?;
         let snapshot = match location.filter(|other| !is_same(other, &config.snapshot_location())) {
             None => self.node().snapshots().create_with(None).await.map_err(unavailable)?,
             Some(other) => {
-                let replica = self.node().open().await.map_err(unavailable)?;
                 blocking(move || {
                     let options = config.snapshot_options(replica.node())?;
                     config.snapshots_at(&other)?.create(&replica, &options, &quiet)

@@ -323,7 +323,7 @@ impl RuntimeIntrospection for Modules {
         if query.at.is_some() {
             return self.node().past().keys(query).await;
         }
-        let replica = self.node().open().await.map_err(unavailable)?;
+        let replica = self.node().open_with_data().await.map_err(unavailable)?;
         numax_store_tools::listing::list_keys(replica, self.node().exported_files.clone(), query).await
     }
 
@@ -342,6 +342,7 @@ impl RuntimeIntrospection for Modules {
     }
 
     async fn sql(&self, module: String, query: SqlQuery) -> Result<SqlResult, Problem> {
+        self.node().open_with_data().await.map_err(unavailable)?;
         crate::views::sql::query(self, &module, query).await
     }
 
@@ -350,7 +351,8 @@ impl RuntimeIntrospection for Modules {
     }
 
     async fn claims(&self, query: ClaimQuery) -> Result<ClaimPage, Problem> {
-        let (replica, names) = (self.node().open().await.map_err(unavailable)?, self.node().names());
+        let replica = self.node().open_with_data().await.map_err(unavailable)?;
+        let names = self.node().names();
         numax_tasks::spawn_blocking(move || claims::page(&replica, &names(), &query))
             .await
             .map_err(unavailable)?
@@ -447,7 +449,7 @@ pub(crate) async fn look<T: Send + 'static>(
     read: impl FnOnce(&Store) -> Result<T, DatastoreError> + Send + 'static,
 ) -> Result<T, Problem> {
     let node = modules.node();
-    let replica = node.open().await.map_err(|error| Problem::unavailable(error.to_string()))?;
+    let replica = node.open_with_data().await.map_err(unavailable)?;
     let dir = node.datastore().to_path_buf();
     let found = numax_tasks::spawn_blocking(move || read(&Store::of(&replica, &dir)?)).await;
     found.map_err(unavailable)?.map_err(Problem::from)

@@ -16,7 +16,7 @@ mod traces;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use numax_cluster::{Cluster, Config, Identity};
 use numax_config::{Durability, NodeConfig};
@@ -53,6 +53,7 @@ pub(crate) struct ClusterHandle {
     pub(crate) inspector: Arc<Inspector>,
     /// Whether the datastore had no batch when the node started.
     pub(crate) began_empty: bool,
+    pub(crate) started: Instant,
     /// See [`Membership::expects_peer`].
     expects_peer: bool,
     is_behind: Arc<AtomicBool>,
@@ -148,6 +149,7 @@ impl ClusterHandle {
             meters,
             inspector,
             began_empty,
+            started: Instant::now(),
             expects_peer,
             is_behind,
             caught_up,

@@ -23,6 +23,7 @@ use numax_traces::Span;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use tokio::time::timeout_at;
 use wasmtime_wasi_http::{Error, WasiBody};
 
 /// Serves all modules on one worker thread.
@@ -99,6 +100,12 @@ impl ModuleHandler {
             route_limit.and_then(|bytes| usize::try_from(bytes).ok()).unwrap_or(self.config.max_body);
         if let Some(refusal) = forbidden(grant).or_else(|| check(&request, max_body)) {
             return refusal;
+        }
+        if let Some(deadline) = pool.runtime.backend().first_data_deadline()
+            && grant.policy().reaches_data()
+            && Box::pin(timeout_at(deadline.into(), pool.runtime.backend().replica())).await.is_err()
+        {
+            return plain(StatusCode::SERVICE_UNAVAILABLE, "this node has no data yet");
         }
         request.body_mut().set_limit(max_body);
         let request = match buffer_start(request, self.config.first_body).await {
