@@ -41,6 +41,8 @@ pub(crate) enum Request {
     Recorded(Vec<String>),
     /// Tells the peer that the sender is a server, although it has no listener.
     IsServer,
+    /// Returns what the peer has recorded about the servers that are not retired.
+    Servers,
 }
 
 /// The messages that the cluster's task has to send.

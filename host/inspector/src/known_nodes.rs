@@ -30,7 +30,7 @@ pub struct Entry {
     pub name: String,
     /// Where it was reached. They stay if the node later runs without a listener, as a command on its datastore does.
     pub addresses: Vec<String>,
-    /// When membership last had news of the node, in Unix milliseconds.
+    /// When membership last had news of the node, in Unix milliseconds. 0 if only a peer has reported it.
     seen_ms: u64,
     /// Whether membership has reported the node, and its last news was not an orderly stop.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -47,7 +47,7 @@ impl Entry {
         self.is_present || self.was_server()
     }
 
-    fn was_server(&self) -> bool {
+    pub(crate) fn was_server(&self) -> bool {
         self.is_server || !self.addresses.is_empty()
     }
 
@@ -180,6 +180,24 @@ impl KnownNodes {
         if !std::mem::replace(&mut entry.is_server, true) {
             self.changed.notify_one();
         }
+    }
+
+    /// Records a server that a peer has reported, unless this node knows it as a server already.
+    pub(crate) fn note_reported(&self, id: NodeId, reported: Entry) {
+        let mut nodes = self.nodes.lock();
+        if let Some(known) = nodes.get_mut(&id) {
+            if !known.was_server() {
+                known.is_server = true;
+                self.changed.notify_one();
+            }
+            return;
+        }
+        let name = printable(&reported.name);
+        let addresses = reported.addresses.iter().map(|address| printable(address)).collect();
+        // A restore reads the time as proof that two nodes have met, so it stays unknown.
+        nodes.insert(id, Entry { name, addresses, seen_ms: 0, ..reported });
+        evict(&mut nodes);
+        self.changed.notify_one();
     }
 
     /// Records that a node is a finished command, if the latest of all entries for it says so, and none is that of a server.

@@ -1,8 +1,8 @@
 //! Asks linked peers for what only they know: their reports, their rows in a comparison, and whether they store the
 //! writes of a node that retires.
 //!
-//! Replication does not depend on any of this. Nothing is sent unless somebody watches or retires a node, rows are known to differ,
-//! an interrupted upload has left rows, the disk is full, or a server without a listener connects.
+//! Replication does not depend on any of this. Nothing is sent unless a link opens, somebody watches or retires a node, rows are known
+//! to differ, an interrupted upload has left rows, or the disk is full.
 //!
 //! The node gives an [`Inspector`] plain handles ([`Sources`]). The cluster's task passes it the messages of peers, and sends those
 //! that come out of [`Outgoing`]. The crate also holds what reports are made from: the node's [`Throughput`], and the
@@ -357,6 +357,7 @@ impl Inspector {
                 self.node.known_nodes.note_server(peer);
                 Ok(Value::Null)
             }
+            Request::Servers => Ok(json!(self.servers())),
             Request::Stores(batches) => self.stores(&batches).await.map(Value::Bool),
         }
     }

@@ -7,9 +7,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use numax_crdt::NodeId;
 use numax_runtime::{PeerState, PeerView};
+use serde::de::DeserializeOwned;
 
 use crate::Inspector;
 use crate::calls::Request;
+use crate::known_nodes::Entry;
 
 /// How long each attempt of an introduction waits for its reply. The request can overtake the link's hello, and is then dropped.
 const INTRODUCTION_TIMEOUTS_MS: [u64; 4] = [100, 500, 2_000, 10_000];
@@ -42,18 +44,41 @@ impl Inspector {
         members.into_values().collect()
     }
 
-    /// Tells a newly linked peer that this node is a server, if its lack of an address would make it look like a command.
+    /// Asks a newly linked peer for its members, because membership does not report those that stopped before this node came.
+    /// Also tells the peer that this node is a server, if its lack of an address would make it look like a command.
     pub fn introduce(self: &Arc<Self>, peer: NodeId) {
-        if self.node.is_server && self.node.net.local_addr().is_none() {
-            let this = self.clone();
-            numax_tasks::spawn(async move {
-                for timeout in INTRODUCTION_TIMEOUTS_MS.map(Duration::from_millis) {
-                    if this.calls.call::<()>(peer, Request::IsServer, timeout).await.is_ok() {
-                        break;
-                    }
+        let this = self.clone();
+        numax_tasks::spawn(async move {
+            if this.node.is_server && this.node.net.local_addr().is_none() {
+                this.call_new_peer::<()>(peer, || Request::IsServer).await;
+            }
+            let servers: Option<BTreeMap<String, Entry>> =
+                this.call_new_peer(peer, || Request::Servers).await;
+            for (id, entry) in servers.unwrap_or_default() {
+                if let Ok(id) = id.parse()
+                    && id != this.node.replica.node()
+                    && !this.is_retired(id)
+                {
+                    this.node.known_nodes.note_reported(id, entry);
                 }
-            });
+            }
+        });
+    }
+
+    async fn call_new_peer<T: DeserializeOwned>(&self, peer: NodeId, request: fn() -> Request) -> Option<T> {
+        for timeout in INTRODUCTION_TIMEOUTS_MS.map(Duration::from_millis) {
+            if let Ok(reply) = self.calls.call(peer, request(), timeout).await {
+                return Some(reply);
+            }
         }
+        None
+    }
+
+    /// The reply to [`Request::Servers`].
+    pub(crate) fn servers(&self) -> BTreeMap<String, Entry> {
+        let known = self.node.known_nodes.all().into_iter();
+        let servers = known.filter(|(id, entry)| entry.was_server() && !self.is_retired(*id));
+        servers.map(|(id, entry)| (id.to_string(), entry)).collect()
     }
 }
 

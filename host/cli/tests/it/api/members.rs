@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::support::{EMPTY, Node, Site, until};
+use super::support::{EMPTY, GRANTS, Node, Site, guest, until};
 
 fn start(site: &Site, name: &str, flags: &str) -> Node {
     site.serve(name, &format!("--node-name {name} {flags}"))
@@ -104,7 +104,10 @@ fn an_empty_node_that_expects_a_peer_waits_until_it_has_met_one() {
 
     site.numax("serve --data uninformed").expect(2, &["belongs to a cluster", "--peer"]);
     let uninformed = start(&site, "uninformed", "--listen 127.0.0.1:0");
-    let mut nodes = [start(&site, "joined", ""), start(&site, "wiped", &format!("--peer {address}"))];
+    site.write("web.wasm", guest("examples/web"));
+    site.write("web.policy.toml", GRANTS);
+    let wiped = start(&site, "wiped", &format!("--peer {address} --http 127.0.0.1:0 web.wasm"));
+    let mut nodes = [start(&site, "joined", ""), wiped];
     let read = format!("run --data command --peer {address} --print-gcounter visits");
     assert_eq!(site.numax(&read).expect(1, &["none of its peers responds"]).out, "");
     for node in &mut nodes {
@@ -113,6 +116,10 @@ fn an_empty_node_that_expects_a_peer_waits_until_it_has_met_one() {
     }
     uninformed.call("GET ready", "").expect(503, "catching-up");
     assert!(status(&site, "wiped").contains("is not ready until it has met a peer"));
+    nodes[1].page("/visit").expect(503, "no data yet");
+    for request in ["GET keys", "GET keys/visits", "POST snapshot"] {
+        nodes[1].call(request, "").expect(503, "no data yet");
+    }
     stop(uninformed);
 
     a.process.signal("CONT");
@@ -145,6 +152,12 @@ fn a_member_that_is_down_is_a_problem_until_it_is_retired() {
     assert_eq!(overview["summary"], "c is stopped");
     assert_eq!([&overview["alive"], &overview["nodes"]], [3, 4]);
     assert!(site.numax("compare --data a").expect(2, &[]).out.contains("! c is unknown: it is down"));
+
+    let late = start_member(&site, "late", &a);
+    until("a new node misses c too", || states(&late) == "a alive, b alive, c left, d alive");
+    assert!(site.numax("compare --data late").expect(2, &[]).out.contains("! c is unknown: it is down"));
+    site.numax("retire late --data a").expect(0, &[]);
+    drop(late);
 
     // No running node has seen the two lost ones since its start.
     drop(killed);
