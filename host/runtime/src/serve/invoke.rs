@@ -7,7 +7,6 @@ use super::config::HttpConfig;
 use super::failure::{FailureLog, is_generic, with_id};
 use super::heavy::{HeavyThreads, schedule};
 use super::instances::{Head, InstancePool, withdrawn};
-use super::old_sdks;
 use super::reply::{invite_retry, plain};
 use crate::error::RunError;
 use crate::gate::Gate;
@@ -201,7 +200,7 @@ impl Invoker {
     async fn release(
         &self,
         pool: &InstancePool,
-        Head { tag, written, gate, stderr, download, failed_call, response }: Head,
+        Head { tag, written, gate, stderr, download, response }: Head,
         mut running: Option<Running>,
         is_head: bool,
         failures: &FailureLog<'_>,
@@ -227,12 +226,6 @@ impl Invoker {
                 Ok(response) => response,
                 Err(mistake) => return Ok(failures.respond_to_mistake(&mistake)),
             };
-        }
-        if let Some(call) = failed_call
-            && Box::pin(old_sdks::correct(&mut response, &call, is_head)).await
-            && let Some(mut running) = running.take()
-        {
-            running.ended = true;
         }
         let status = response.status();
         if status.is_informational() {

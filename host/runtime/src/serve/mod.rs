@@ -17,7 +17,6 @@ mod instances;
 mod invoke;
 mod kept;
 mod live;
-mod old_sdks;
 mod reply;
 mod router;
 mod routes;

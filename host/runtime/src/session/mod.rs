@@ -10,7 +10,6 @@ pub(crate) mod blobs;
 pub(crate) mod claims;
 mod cluster_locks;
 mod commit;
-pub(crate) mod failed_call;
 mod holding;
 mod jobs;
 pub(crate) mod live;
@@ -100,7 +99,6 @@ pub struct Session {
     /// The `live` calls of the current request.
     pub(crate) live: live::PlanSlot,
     pub(crate) blobs: blobs::Blobs,
-    pub(crate) failed_call: failed_call::LastFailedCall,
     /// The client of the current request.
     pub(crate) client: Option<IpAddr>,
     /// Set in a request of a module that may claim keys.
@@ -156,7 +154,6 @@ impl Session {
             registrations: None,
             live: live::PlanSlot::default(),
             blobs: blobs::Blobs::default(),
-            failed_call: failed_call::LastFailedCall::default(),
             client: None,
             first_claim: None,
             was_unavailable: false,
@@ -221,7 +218,6 @@ impl Session {
     /// The guest gets this error, and nothing of what its call has collected.
     pub(crate) fn note(&mut self, error: &SessionError) {
         self.answer.0.resize(0);
-        self.failed_call.note(error);
         self.was_unavailable |= matches!(error, SessionError::Unavailable(_));
     }
 

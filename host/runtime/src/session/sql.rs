@@ -1,6 +1,5 @@
 //! Runs a module's SQL queries on another thread, within the CPU quota of the running call.
 
-use super::failed_call::Cause;
 use super::{Quota, Session, SessionError};
 use crate::tables::{ModuleTables, Statement};
 use numax_os::process::thread_time;
@@ -32,10 +31,7 @@ impl Session {
     ) -> Result<Answer, SessionError> {
         // The span omits the statement, because its literals can be values.
         let mut span = Span::child("query");
-        let answer = self.run_select(statement.clone(), max_rows).await;
-        if let Err(SessionError::Invalid(detail)) = &answer {
-            self.failed_call.set(Cause::of_query(detail, &statement.parameters), detail);
-        }
+        let answer = self.run_select(statement, max_rows).await;
         span.set_text("db.system.name", || "sqlite");
         if let Ok(answer) = &answer {
             span.set("db.response.returned_rows", answer.rows.len());

@@ -9,25 +9,23 @@ const TABLES: &str = "[tables.notes]\nmaps = 'note:*'\ncolumns = { title = 'text
 const SEARCH: &str = "q=SELECT+1+FROM+notes_search+WHERE+notes_search+MATCH+%3F";
 
 #[tokio::test]
-async fn a_wrong_query_is_500_and_a_wrong_search_is_400_with_every_sdk() {
+async fn a_wrong_query_is_500_and_a_wrong_search_is_400() {
     for first_body in [0, 1000] {
         let node = Node::new();
         let module = module("error-responses", TABLES);
         let server = serve_with(&node, vec![module], |config| config.first_body = first_body).await;
         write_notes(&node, ["a"], "tea").await;
-        for sdk in ["current", "old"] {
-            for (query, status, text) in [
-                ("q=SELECT+guest+FROM+notes+WHERE+id+%3D+%3F&p=guest".to_owned(), 500, "internal error\n"),
-                ("q=SELEC+%3F&p=a".to_owned(), 500, "internal error\n"),
-                (format!("{SEARCH}&p=%22tea"), 400, "invalid search text or value\n"),
-                (format!("{SEARCH}&p=tea+AND"), 400, "invalid search text or value\n"),
-                (format!("{SEARCH}&p=e-mail"), 400, "invalid search text or value\n"),
-            ] {
-                let response = get(server.addr(), &format!("/query/{sdk}?{query}")).await;
-                assert_eq!((response.status(), &*response.text()), (status, text), "{sdk} {query}");
-            }
+        for (query, status, text) in [
+            ("q=SELECT+guest+FROM+notes+WHERE+id+%3D+%3F&p=guest".to_owned(), 500, "internal error\n"),
+            ("q=SELEC+%3F&p=a".to_owned(), 500, "internal error\n"),
+            (format!("{SEARCH}&p=%22tea"), 400, "invalid search text or value\n"),
+            (format!("{SEARCH}&p=tea+AND"), 400, "invalid search text or value\n"),
+            (format!("{SEARCH}&p=e-mail"), 400, "invalid search text or value\n"),
+        ] {
+            let response = get(server.addr(), &format!("/query/uncaught?{query}")).await;
+            assert_eq!((response.status(), &*response.text()), (status, text), "{query}");
         }
-        assert_eq!(ask(server.addr(), "HEAD", "/query/old?q=SELEC&p=a", "").await.status(), 500);
+        assert_eq!(ask(server.addr(), "HEAD", "/query/uncaught?q=SELEC&p=a", "").await.status(), 500);
         let caught = get(server.addr(), "/query/caught?q=SELEC&p=a").await;
         assert!(caught.status() == 400 && caught.text().contains("SELEC"), "{}", caught.text());
     }
@@ -39,9 +37,7 @@ async fn an_error_that_is_for_the_operator_has_no_details() {
         let node = Node::new();
         let module = module("error-responses-quota", "[quotas]\nops_per_sec = 1\n");
         let server = serve_with(&node, vec![module], |config| config.first_body = first_body).await;
-        for sdk in ["current", "old"] {
-            let response = get(server.addr(), &format!("/flood/{sdk}")).await;
-            assert_eq!((response.status(), &*response.text()), (429, "over quota; try again later\n"));
-        }
+        let response = get(server.addr(), "/flood/uncaught").await;
+        assert_eq!((response.status(), &*response.text()), (429, "over quota; try again later\n"));
     }
 }

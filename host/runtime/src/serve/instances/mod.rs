@@ -13,7 +13,6 @@ use crate::gate::{Gate, Tag};
 use crate::instance::Data;
 use crate::module::{Http, Module};
 use crate::runtime::{Runtime, Slot, begin_call, classify, with_stderr};
-use crate::session::failed_call::FailedCall;
 use http::{Method, Request, Response};
 use numax_crdt::Dot;
 use numax_http::Client;
@@ -48,8 +47,6 @@ pub(super) struct Head {
     pub(super) stderr: String,
     /// The file that the host sends in the place of the body.
     pub(super) download: Option<Box<Download>>,
-    /// The guest's last failed call, if the response is an error.
-    pub(super) failed_call: Option<Box<FailedCall>>,
     pub(super) response: GuestResponse,
 }
 
@@ -261,7 +258,6 @@ fn begin_request(
     data.outputs.is_head = request.method() == Method::HEAD;
     data.session.client = Some(client.address.ip());
     data.session.first_claim = request.extensions().get().cloned();
-    let last_failed_call = data.session.failed_call.clone();
     move |mut response: GuestResponse| {
         if let (Some(plan), Ok(response)) = (live.finish(), &mut response) {
             response.extensions_mut().insert(plan);
@@ -269,19 +265,9 @@ fn begin_request(
         let offers = offers.finish();
         let download =
             response.as_mut().ok().and_then(|response| Download::take(response, offers, conditions));
-        let is_error = response.as_ref().is_ok_and(|response| response.status().as_u16() >= 400);
-        let failed_call = if is_error { last_failed_call.take() } else { None };
         let (tag, written) = (gate.tag(), gate.take_written());
         // This fails if the client has left. The guest notices that when it writes the body.
-        let _ = head.send(Head {
-            tag,
-            written,
-            gate,
-            stderr: errors.take_said(),
-            download,
-            failed_call,
-            response,
-        });
+        let _ = head.send(Head { tag, written, gate, stderr: errors.take_said(), download, response });
     }
 }
 

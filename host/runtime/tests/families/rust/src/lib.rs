@@ -68,17 +68,10 @@ fn follow_in_session(request: &Request) -> Result {
     Ok("rust".into_response())
 }
 
-/// Responds to an error as this SDK does, as the `old` ones did, or with a text of its own.
+/// Responds to an error as the SDK does, or with a text of its own.
 fn respond_to(error: Option<Error>, how: &str) -> Result {
     let error = error.ok_or("the call has succeeded")?;
-    Ok(match (how, &error) {
-        ("old", Error::Invalid(what)) => {
-            (400, format!("invalid: {}\n", what.split_once("query: ").ok_or("no cause")?.1)).into_response()
-        }
-        ("old", _) => (429, format!("{error}\n")).into_response(),
-        ("caught", _) => (400, error.to_string()).into_response(),
-        _ => return Err(error.into()),
-    })
+    if how == "caught" { Ok((400, error.to_string()).into_response()) } else { Err(error.into()) }
 }
 
 fn file(key: &str, request: Request) -> Result {
