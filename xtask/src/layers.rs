@@ -18,7 +18,7 @@ const LAYERS: &[&[&str]] = &[
     &["instance"],
     &["api"],
     &["compat", "crdts", "legacy"],
-    &["linker", "prerelease"],
+    &["linker"],
     &["module"],
     &["runtime"],
     &["live", "jobs"],

@@ -1,7 +1,7 @@
 //! Core module → component.
 
+use crate::BuildError;
 use crate::wit::{Wit, internal};
-use crate::{BuildError, prerelease};
 use numax_policy::Handler;
 use std::path::Path;
 use wasi_preview1_component_adapter_provider::WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER;
@@ -16,11 +16,10 @@ use wit_component::{ComponentEncoder, StringEncoding, embed_component_metadata};
 pub fn encode_reactor(core: &[u8], shown: &Path) -> Result<Vec<u8>, BuildError> {
     let unfit = |detail: String| BuildError::Component { file: shown.to_path_buf(), detail };
     let names = core_exports(core).map_err(&unfit)?;
-    let (mut resolve, package) =
-        if prerelease::is_go_module(core) { prerelease::resolve()? } else { Wit.resolve()? };
+    let (mut resolve, package) = Wit.resolve()?;
     let everything = resolve.select_world(&[package], Some("everything")).map_err(internal)?;
     let mut exports = resolve.worlds[everything].exports.clone();
-    // `everything` leaves these handlers out, and the pre-release does not have them.
+    // `everything` leaves these handlers out.
     for handler in [Handler::Request, Handler::Job] {
         if let Some(&world) = resolve.packages[package].worlds.get(handler.world()) {
             exports.extend(resolve.worlds[world].exports.clone());

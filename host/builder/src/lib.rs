@@ -32,7 +32,6 @@ pub mod lang;
 pub mod new;
 mod output;
 pub mod policy;
-mod prerelease;
 mod project;
 pub mod sdk;
 mod snapshot;

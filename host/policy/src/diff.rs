@@ -89,8 +89,6 @@ fn beyond(policy: &Policy, other: &Policy) -> Vec<String> {
         copies: _,
         tables: _,
         checks: _,
-        timers: _,
-        watches: _,
         warnings: _,
     } = policy;
     let mut lines = Vec::new();
@@ -190,8 +188,6 @@ fn settings(policy: &Policy, have_folders: bool) -> Vec<(&'static str, String)> 
     let quota = |limit: Option<u64>| limit.map_or_else(unset, |limit| limit.to_string());
     // The one comment that has a meaning.
     let from_project = policy.text.starts_with(BUILT) && have_folders;
-    let timers = policy.timers.iter().map(|(name, period)| format!("{} {period:?}", quote(name)));
-    let watches = policy.watches.iter().map(|(kind, keys)| format!("{kind} {}", quote(&keys.to_string())));
     let body_limits = max_body.iter().map(|(paths, bytes)| format!("{} {bytes}B", quote(&paths.to_string())));
     let sorted = |entries: BTreeSet<String>| format!("[{}]", Vec::from_iter(entries).join(", "));
     let mut all = vec![
@@ -204,8 +200,6 @@ fn settings(policy: &Policy, have_folders: bool) -> Vec<(&'static str, String)> 
         ("http.reuse.max", reuse.max.to_string()),
         ("http.reuse.idle", format!("{:?}", reuse.idle)),
         ("storage.copies", policy.copies.map_or_else(unset, |copies| copies.to_string())),
-        ("events.every", sorted(timers.collect())),
-        ("events.watch", sorted(watches.collect())),
     ];
     all.extend(quotas(policy).map(|(name, limit)| (name, quota(limit))));
     all
@@ -309,24 +303,18 @@ mod tests {
             "['https://a.org']",
             "{ '/a' = '1MiB' }",
             "[{ host = 'a', guest = '/a' }]",
-            "[{ name = 'a', period = '9s' }]",
-            "[{ prefix = 'a' }]",
         ];
-        let without_effect = ["version", "capabilities.config", "events.cron", "events.subscribe"];
+        let without_effect = ["version"];
         // These are valid only beside other keys.
         let dependent = ["tables", "checks", "queues", "queues.q.timezone"];
         let schema = crate::schema();
         let all =
             [keys("", &schema), keys("queues.q.", &schema["properties"]["queues"]["additionalProperties"])];
         let is_omitted = |key: &&String| {
-            // Events are valid only with their grants.
-            let needed =
-                if key.starts_with("events.") { "capabilities = { time = true, maps = ['a*'] }" } else { "" };
-            let base = if key.starts_with("queues.") { "[queues.q]" } else { needed };
+            let base = if key.starts_with("queues.") { "[queues.q]" } else { "" };
             let base = Policy::parse(base, "").unwrap();
-            let policies = values
-                .iter()
-                .filter_map(|value| Policy::parse(&format!("{needed}\n{key} = {value}"), "").ok());
+            let policies =
+                values.iter().filter_map(|value| Policy::parse(&format!("{key} = {value}"), "").ok());
             policies
                 .map(|policy| Diff::between(&base, &policy))
                 .all(|it| it.won.is_empty() && it.changed.is_empty())

@@ -28,7 +28,6 @@ mod not_wasm;
 mod parse;
 mod pattern;
 mod policy;
-pub mod prerelease;
 mod queues;
 mod schema;
 pub mod signature;

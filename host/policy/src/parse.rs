@@ -28,7 +28,7 @@ use crate::network::{Endpoint, Host, Outbound};
 use crate::pattern::{KeyPattern, KeyPatterns, MAX_TOPIC, TopicPattern};
 use crate::policy::{BUILT, Http, MAX_COPIES, OUTPUT, Policy, Quotas, Reuse};
 use crate::text::{parse_size, quote};
-use crate::toml_reader::{Section, Value, read};
+use crate::toml_reader::{Section, Value, read_with_removed};
 use crate::toml_report::{Issue, TomlError};
 use crate::wasi_version::WasiVersion;
 
@@ -43,14 +43,18 @@ const ROOT: &[&str] = &[
     "tables",
     "checks",
     "queues",
-    "events",
 ];
 const HTTP: &[&str] = &["routes", "reuse", "files", "yjs", "max_body"];
 /// What may stand under `[capabilities]`, beside the names of [`Values`].
 const CAPABILITIES: &[&str] =
     &["keyvalue", "cluster", "locks", "messaging", "network", "random", "time", "env", "args", "stdin", "fs"];
 /// The same in the words of the first generation. Its families stood under `crdt`.
-const OLD: &[&str] = &["db", "crdt", "net", "config"];
+const OLD: &[&str] = &["db", "crdt", "net"];
+/// Keys that earlier versions accepted, each with what to do instead.
+const REMOVED: &[(&str, &str)] = &[
+    ("events", "delete this section, register for events in the module's `init`, and rebuild it"),
+    ("capabilities.config", "delete this key, grant the module's settings under `env`, and rebuild it"),
+];
 
 /// Reads a whole policy.
 pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
@@ -60,7 +64,7 @@ pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
         );
         return Err(TomlError::new(file, text, vec![Issue::new(at..at, message)]));
     }
-    read(file, text, ROOT, |root| {
+    read_with_removed(file, text, ROOT, REMOVED, |root| {
         let mut policy = Policy { text: text.to_owned(), ..Policy::default_denied() };
         root.expect_at_top(&["version", "wasi", "unsupported_imports"]);
         version(root);
@@ -93,9 +97,6 @@ pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
         }
         if let Some(value) = root.get("queues") {
             policy.queues = crate::queues::read(&value);
-        }
-        if let Some(value) = root.get("events") {
-            crate::prerelease::read(&value, &mut policy);
         }
         let own = Path::new(file).with_file_name("");
         // What was shipped has the line too, and no project around it.
@@ -179,12 +180,6 @@ fn capabilities(section: &Section<'_>, policy: &mut Policy) {
     policy.env = section.get("env").map(|v| patterns(&v)).unwrap_or_default();
     policy.args = section.flag("args");
     policy.stdin = section.flag("stdin");
-    // It never granted anything. Read as `env`, it would show the module variables that were hidden from it.
-    if section.get("config").is_some_and(|v| !patterns(&v).is_empty()) {
-        policy
-            .warnings
-            .push("the policy key `capabilities.config` has no effect; list settings under `env`".into());
-    }
     if let Some(list) = section.get("fs").map(|v| v.list_up_to(MAX_SHORT)) {
         policy.fs = list.iter().filter_map(folder).collect();
     }

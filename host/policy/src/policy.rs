@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use numax_crdt::{CopyCount, Kind};
+use numax_crdt::CopyCount;
 
 use crate::capability::{Access, Capability, FsGrant, Subject, Values};
 use crate::checks::Check;
@@ -58,8 +58,6 @@ pub struct Policy {
     pub(crate) tables: Vec<Table>,
     pub(crate) checks: Vec<Check>,
     pub(crate) queues: Vec<Queue>,
-    pub(crate) timers: Vec<(String, Duration)>,
-    pub(crate) watches: Vec<(Kind, KeyPattern)>,
     pub(crate) warnings: Vec<String>,
 }
 
@@ -362,19 +360,7 @@ impl Policy {
         self.http.files.as_ref().map(|_| module.with_extension("public"))
     }
 
-    /// The names and periods of the timers in `[events]`.
-    #[must_use]
-    pub fn timers(&self) -> &[(String, Duration)] {
-        &self.timers
-    }
-
-    /// The values that `[events]` watches.
-    #[must_use]
-    pub fn watches(&self) -> &[(Kind, KeyPattern)] {
-        &self.watches
-    }
-
-    /// A message for each key that is accepted, but has no effect or is probably a mistake.
+    /// A message for each key that is accepted, but is probably a mistake.
     #[must_use]
     pub fn warnings(&self) -> &[String] {
         &self.warnings

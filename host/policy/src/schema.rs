@@ -85,7 +85,6 @@ fn capabilities() -> Value {
         ("stdin", typed("boolean", "Read the standard input of `numax run`")),
         ("fs", with(short(typed("array", "Folders to see")), "items", folder)),
         access("db"),
-        ("config", list("Deprecated and without effect; use `env`")),
         ("crdt", table("The families by their old names", old_families.map(access))),
         ("net", table("Old names", [("peers", typed("boolean", "The old name of `cluster`"))])),
     ];
@@ -195,12 +194,6 @@ pub fn schema() -> Value {
             ),
         ),
     ];
-    let events = [
-        ("every", typed("array", "Timers, each with a `name` and a `period`")),
-        ("watch", typed("array", "Watches, each with a `prefix` and optionally a `kind`")),
-        ("cron", typed("array", "Has no effect")),
-        ("subscribe", list("Has no effect")),
-    ];
     let copies = json!({
         "description": "Nodes that must store a write before its response is sent, including this one; auto is two while a peer is available",
         "type": ["integer", "string"],
@@ -220,7 +213,6 @@ pub fn schema() -> Value {
         ("tables", tables()),
         ("checks", checks()),
         ("queues", queues()),
-        ("events", table("Deprecated; register for events in `init`", events)),
     ];
     let apart = table(
         "Reading and writing apart",

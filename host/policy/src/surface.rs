@@ -8,18 +8,16 @@ use wasmparser::{
 };
 
 use crate::frozen::{self, FrozenRead};
+use crate::legacy;
 use crate::nesting::{self, InstanceSize};
 use crate::not_wasm::NotWasm;
 use crate::wasi_version::WasiVersion;
-use crate::{legacy, prerelease};
 
 /// The names that a component imports and exports, with their versions: `wasi:io/poll@0.2.6`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Surface {
     /// Whether it is a core module. Its imports are functions then: `nx.db_get`.
     pub core: bool,
-    /// Whether it imports the [pre-release](prerelease) API.
-    pub prerelease: bool,
     /// What the host must provide.
     pub imports: Vec<String>,
     /// The functions in it: `wasi:io/poll@0.2.6#poll`. Of a core module, its imports and their [replacements](legacy::replacement).
@@ -84,7 +82,6 @@ impl Surface {
         let (mut parser, mut rest, mut names) = (Parser::new(0), bytes, 0);
         // By the index that an import names: the functions of each type, if it is that of an instance.
         let mut types: Vec<Vec<String>> = Vec::new();
-        let mut prerelease_types = Vec::new();
         let mut async_types = HashSet::new();
         loop {
             let Chunk::Parsed { payload, consumed } = parser.parse(rest, true)? else {
@@ -114,8 +111,6 @@ impl Surface {
                         }
                         match import.ty {
                             ComponentTypeRef::Instance(at) => {
-                                surface.prerelease |=
-                                    prerelease::is_import(name, prerelease_types.contains(&(at as usize)));
                                 for function in types.get(at as usize).into_iter().flatten() {
                                     push(&mut surface.functions, format!("{name}#{function}"), &mut names)?;
                                 }
@@ -139,9 +134,6 @@ impl Surface {
                 Payload::ComponentTypeSection(section) => {
                     for made in section {
                         let made = made?;
-                        if prerelease::is_type(&made) {
-                            prerelease_types.push(types.len());
-                        }
                         if is_async(&made) {
                             async_types.insert(types.len());
                         }
@@ -168,15 +160,6 @@ impl Surface {
     pub fn wasi_0_3(&self) -> impl Iterator<Item = &String> {
         let names = self.exports.iter().chain(&self.imports);
         names.filter(|name| WasiVersion::of(name) == WasiVersion::P3 || self.async_imports.contains(name))
-    }
-
-    /// Its [functions](Self::functions), with those of the pre-release API replaced by released ones.
-    #[must_use]
-    pub fn current_functions(&self) -> Vec<String> {
-        match self.prerelease {
-            true => self.functions.iter().flat_map(|function| prerelease::replacements(function)).collect(),
-            false => self.functions.clone(),
-        }
     }
 
     fn of_core(bytes: &[u8]) -> Result<Self, NotWasm> {

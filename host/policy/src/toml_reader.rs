@@ -23,7 +23,21 @@ pub fn read<T>(
     known: &[&str],
     read: impl FnOnce(&Section<'_>) -> T,
 ) -> Result<T, TomlError> {
-    let sink = Sink::default();
+    read_with_removed(file, source, known, &[], read)
+}
+
+/// Like [`read`]. `removed` has the full names of former keys, each with the help that its error shows.
+///
+/// # Errors
+/// As [`read`].
+pub fn read_with_removed<T>(
+    file: &str,
+    source: &str,
+    known: &[&str],
+    removed: &'static [(&'static str, &'static str)],
+    read: impl FnOnce(&Section<'_>) -> T,
+) -> Result<T, TomlError> {
+    let sink = Sink { removed, ..Sink::default() };
     let root = match DeTable::parse(source) {
         Ok(root) => root,
         Err(error) => {
@@ -47,6 +61,8 @@ pub struct Sink {
     issues: RefCell<Vec<Issue>>,
     /// See [`Section::expect_at_top`].
     top_keys: Cell<&'static [&'static str]>,
+    /// See [`read_with_removed`].
+    removed: &'static [(&'static str, &'static str)],
 }
 
 impl Sink {
@@ -75,7 +91,14 @@ impl<'a> Section<'a> {
         let room = MAX_ISSUES - sink.issues.borrow().len();
         for key in unknown.take(room) {
             let name: &str = key.get_ref();
-            let issue = Issue::new(key.span(), format!("unknown key `{}`", section.name_of(name)));
+            let full_name = section.name_of(name);
+            if let Some((_, help)) = sink.removed.iter().find(|(removed, _)| *removed == full_name) {
+                sink.push(
+                    Issue::new(key.span(), format!("`{full_name}` is no longer supported")).help(*help),
+                );
+                continue;
+            }
+            let issue = Issue::new(key.span(), format!("unknown key `{full_name}`"));
             section.sink.push(match text::suggest(name, known) {
                 _ if sink.top_keys.get().contains(&name) => {
                     issue.help("move it to the top of the file, before the first [section]")

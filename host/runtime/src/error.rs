@@ -147,7 +147,7 @@ docs/guides/legacy.md says what core modules \
     /// Imports and exports have the right names, but one of them another type than it should.
     #[error(
         "{module} does not match this node's interfaces: {detail}; it was built against other interfaces of the \
-         same name: build it again with the WIT files, or with an SDK, of numax {}",
+         same name: rebuild it with the WIT files, or with an SDK, of numax {}",
         env!("CARGO_PKG_VERSION")
     )]
     Mismatch {
@@ -286,13 +286,13 @@ impl std::fmt::Display for ImportReport {
             }
             ImportStatus::Functions { missing } => write!(
                 f,
-                "{name}: has no {} here; the module was made for another numax: build it again with the WIT files, or with \
+                "{name}: has no {} here; the module was made for another numax: rebuild it with the WIT files, or with \
                  an SDK, of numax {}, or upgrade this node",
                 missing.join(", "),
                 env!("CARGO_PKG_VERSION")
             ),
             ImportStatus::Version { offered } => {
-                write!(f, "{name}: wrong version; this node offers {offered}; build it again for that")?;
+                write!(f, "{name}: wrong version; this node offers {offered}; rebuild it for that")?;
                 f.write_str(if name.starts_with("numax:") {
                     ", with this program's `numax build`"
                 } else {
@@ -304,7 +304,7 @@ impl std::fmt::Display for ImportReport {
             }
             ImportStatus::Unknown { .. } if name.starts_with("numax:") => write!(
                 f,
-                "{name}: not in numax {version}; the module was made for another one: build it again with the WIT files, or with an \
+                "{name}: not in numax {version}; the module was made for another one: rebuild it with the WIT files, or with an \
                  SDK, of numax {version}",
                 version = env!("CARGO_PKG_VERSION")
             ),

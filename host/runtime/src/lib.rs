@@ -24,7 +24,6 @@ mod linker;
 mod live;
 mod module;
 mod outbound;
-mod prerelease;
 mod reactive;
 mod runtime;
 mod serve;
@@ -51,7 +50,6 @@ pub use numax_sql::{
     Answer as SqlAnswer, Error as SqlError, Rebuild, Status as SqlStatus, Value as SqlValue,
     dry_run as sql_dry_run,
 };
-pub use prerelease::WIT as PRERELEASE_WIT;
 pub use reactive::{EventScript, Prepared, Reactive, ScriptError};
 pub use runtime::{QueryError, Runtime};
 pub use serve::{HttpConfig, HttpScript, HttpServer, TlsFiles};

@@ -5,7 +5,7 @@ import { numax, read, type Page } from '../project.ts';
 import { fields, typeName, type Schema } from './schema.ts';
 
 /** docs/guides/legacy.md describes these. */
-const OLDER_KEYS = ['db', 'crdt', 'net', 'config', 'events'];
+const OLDER_KEYS = ['db', 'crdt', 'net'];
 
 /** Drops the older keys, and describes keys such as `counters`, which only refer to the type `access`. */
 function prepare(name: string, value: Schema): Schema | undefined {

@@ -33,7 +33,6 @@ pub(crate) fn run(module: &Path, as_json: bool, connect: ConnectArgs) -> Result<
     };
     let module = Artifact::read(module, policy, ModuleOptions::default()).map_err(Failure::failed)?;
     warnings.extend(obstacles(&config, &module));
-    warnings.extend(module.surface().prerelease.then(|| numax_policy::prerelease::DEPRECATED.to_owned()));
     warnings.extend(module.security_warning().map(str::to_owned));
     warnings.extend(module.policy().warnings().iter().map(ToString::to_string));
     let imports = module.imports();

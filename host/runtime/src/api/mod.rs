@@ -20,7 +20,7 @@ mod local;
 mod maps;
 mod messaging;
 mod packed;
-pub(crate) mod page;
+mod page;
 pub(crate) mod passwords;
 mod pn_counters;
 mod registers;

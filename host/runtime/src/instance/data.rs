@@ -24,8 +24,6 @@ pub(crate) struct Data {
     pub(crate) wasi: WasiCtx,
     /// Only a core module has it.
     pub(crate) legacy: Option<Box<LegacyState>>,
-    /// Whether a failed response rolls the turn back. It does not in the pre-release API.
-    pub(crate) rolls_back_on_5xx: bool,
     /// Only a component that defines a type has it.
     #[cfg(feature = "experimental-crdts")]
     pub(crate) merger: Option<Merger>,

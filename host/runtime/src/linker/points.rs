@@ -239,7 +239,7 @@ fn requests_and_responses(l: &mut Wraps<'_>) -> Result<()> {
         l,
         "wasi:http/types",
         "[static]response-outparam.set",
-        unless roll_back_if(d.rolls_back_on_5xx && fails(&d.table, &r), d).await?,
+        unless roll_back_if(fails(&d.table, &r), d).await?,
         responds true,
         |d, out: Resource<HostResponseOutparam>, r: Response| {
             types::HostResponseOutparam::set(&mut d.http(), out, r.map_err(shortened))

@@ -154,7 +154,7 @@ impl Artifact {
         let trapped = HashSet::<&str>::from_iter(
             imports.iter().filter(|import| import.status == all_traps).map(|import| import.name.as_str()),
         );
-        let mut functions = self.surface.current_functions();
+        let mut functions = self.surface.functions.clone();
         functions.retain(|function| function.split_once('#').is_none_or(|(of, _)| !trapped.contains(of)));
         let mut exports = self.surface.exports.clone();
         if self.surface.has_stub_main() {
@@ -301,15 +301,8 @@ impl Artifact {
         });
         let with_traps = with_traps.transpose()?;
         let linker = with_traps.as_ref().unwrap_or(linker);
-        let pre = match self.surface.prerelease {
-            true => crate::prerelease::linker(linker).and_then(|linker| compiled.link(&linker)),
-            false => compiled.link(linker),
-        };
-        let pre = pre.map_err(|e| mismatch(format!("{e:#}")))?;
+        let pre = compiled.link(linker).map_err(|e| mismatch(format!("{e:#}")))?;
         let exports = Exports::find(&self.surface, &pre, loaded).map_err(mismatch)?;
-        if exports.prerelease.is_some() {
-            tracing::warn!(module = %name, "{}", numax_policy::prerelease::DEPRECATED);
-        }
         #[cfg(feature = "experimental-crdts")]
         if exports.crdt.is_some() {
             let checked = compiled.isolate().and_then(|alone| {

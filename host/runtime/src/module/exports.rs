@@ -7,7 +7,6 @@ use crate::api::bindings::{
 use crate::compat::keyvalue::WatcherIndices;
 use crate::instance::Data;
 use crate::legacy::Program;
-use crate::prerelease::HandlerIndices;
 use numax_engine::Loaded;
 use numax_policy::{Handler, Surface};
 use wasmtime::Store;
@@ -30,8 +29,6 @@ pub(crate) struct Exports {
     pub(crate) peer: Option<peer::WithPeerIndices>,
     /// The function `on-job`.
     pub(crate) job: Option<ComponentExportIndex>,
-    /// A pre-release component has this instead of the handlers above.
-    pub(crate) prerelease: Option<HandlerIndices>,
     #[cfg(feature = "experimental-crdts")]
     pub(crate) crdt: Option<InstancePre<Data>>,
 }
@@ -114,10 +111,8 @@ impl Exports {
         pre: &InstancePre<Data>,
         loaded: Loaded,
     ) -> Result<Exports, String> {
-        let (names, prerelease) = (&surface.exports, HandlerIndices::find(surface, pre.component()));
-        let has = |handler: Handler| {
-            handler.among(names).filter(|name| prerelease.is_none() || name.starts_with("wasi:"))
-        };
+        let names = &surface.exports;
+        let has = |handler: Handler| handler.among(names);
         let (watcher, job) = (has(Handler::Watcher), has(Handler::Job));
         Ok(Exports {
             watcher: optional(watcher, || {
@@ -134,23 +129,18 @@ impl Exports {
             job: optional(job, || on_job(pre, job.map_or("", String::as_str)))?,
             #[cfg(feature = "experimental-crdts")]
             crdt: names.iter().any(|name| name == crate::crdts::EXPORT).then(|| pre.clone()),
-            prerelease,
             pre: Some(pre.clone()),
             _loaded: loaded,
         })
     }
 
     pub(crate) fn kind(&self) -> ModuleKind {
-        let old = self.prerelease.as_ref();
         ModuleKind {
             command: self.command.is_some(),
             http: self.http.is_some(),
-            lifecycle: self.lifecycle.is_some() || old.is_some_and(|old| old.init.is_some()),
-            tick: self.tick.is_some() || old.is_some_and(|old| old.tick.is_some()),
-            change: self.change.is_some()
-                || self.remote_op.is_some()
-                || self.watcher.is_some()
-                || old.is_some_and(|old| old.change.is_some()),
+            lifecycle: self.lifecycle.is_some(),
+            tick: self.tick.is_some(),
+            change: self.change.is_some() || self.remote_op.is_some() || self.watcher.is_some(),
             message: self.message.is_some(),
             peer: self.peer.is_some(),
             job: self.job.is_some(),

@@ -2,10 +2,9 @@
 
 use crate::error::{ImportReport, ImportStatus};
 use crate::import_table::{self, Interface, Needs};
-use numax_policy::prerelease::replacements;
 use numax_policy::text::suggest;
 use numax_policy::{Capability, Policy, Surface, WasiVersion, denial};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 
 /// The parts of `namespace:package/interface@version`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,9 +48,6 @@ pub(super) fn imports(surface: &Surface, policy: &Policy) -> Vec<ImportReport> {
     // Each function once: nothing has been validated yet, so thousands of imports may have one name.
     let mut status = |name: &str| match surface.core {
         true => crate::legacy::import_status(name, policy),
-        false if surface.prerelease && name.starts_with("numax:runtime/") => {
-            prerelease_status(name, &wanted.remove(name).unwrap_or_default(), policy)
-        }
         false => status(name, &wanted.remove(name).unwrap_or_default(), policy),
     };
     let report = |name: &String| {
@@ -95,15 +91,6 @@ fn versions(name: &str) -> Vec<Interface> {
 fn compatible<'a>(versions: &'a [Interface], name: &str) -> Option<&'a Interface> {
     let version = compatibility(Named::parse(name).version.unwrap_or_default());
     versions.iter().find(|offered| compatibility(offered.version) == version)
-}
-
-/// A pre-release interface is denied if all the interfaces that replace its functions are. Only the linker checks their names.
-fn prerelease_status(name: &str, functions: &[&str], policy: &Policy) -> ImportStatus {
-    let current = functions.iter().flat_map(|function| replacements(&format!("{name}#{function}")));
-    let interfaces: BTreeSet<_> =
-        current.filter_map(|function| Some(function.split_once('#')?.0.to_owned())).collect();
-    let statuses = interfaces.iter().map(|interface| status(interface, &[], policy));
-    statuses.min_by_key(|status| *status != ImportStatus::Provided).unwrap_or(ImportStatus::Provided)
 }
 
 fn status(name: &str, functions: &[&str], policy: &Policy) -> ImportStatus {

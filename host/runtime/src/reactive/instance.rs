@@ -8,7 +8,6 @@ use crate::bus::Message;
 use crate::compat::keyvalue::{self, Watcher};
 use crate::error::RunError;
 use crate::module::Module;
-use crate::prerelease;
 use crate::runtime::{Runtime, Slot, begin_call, classify};
 use crate::session::Registrations;
 use bytes::Bytes;
@@ -35,7 +34,6 @@ pub(super) struct Instance {
     remote_op: Option<remote_op::WithRemoteOp>,
     message: Option<message::WithMessage>,
     peer: Option<peer::WithPeer>,
-    prerelease: Option<prerelease::Handlers>,
 }
 
 /// Tells of a handler that takes long, which nothing else would show.
@@ -95,12 +93,10 @@ impl Instance {
             let remote_op = exports.remote_op.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
             let message = exports.message.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
             let peer = exports.peer.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
-            let prerelease =
-                exports.prerelease.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
-            wasmtime::Result::Ok((lifecycle, tick, change, remote_op, watcher, message, peer, prerelease))
+            wasmtime::Result::Ok((lifecycle, tick, change, remote_op, watcher, message, peer))
         });
         let made = metered(&meter, make).await.map_err(|e| classify(e, module))?;
-        let (lifecycle, tick, change, remote_op, watcher, message, peer, prerelease) = made;
+        let (lifecycle, tick, change, remote_op, watcher, message, peer) = made;
         Ok(Instance {
             slot,
             module: module.clone(),
@@ -111,7 +107,6 @@ impl Instance {
             watcher,
             message,
             peer,
-            prerelease,
         })
     }
 
@@ -139,17 +134,13 @@ impl Instance {
         self.slot.store.data_mut().session.begin_registration();
         let done = if let Some(lifecycle) = &self.lifecycle {
             handler!(self, |store| lifecycle.numax_runtime_lifecycle().call_init(&mut *store))?
-        } else if let Some(old) = &self.prerelease {
-            handler!(self, |store| old.init(&mut *store))?
         } else {
             Ok(())
         };
         done.map_err(shortened).map_err(RunError::Init)?;
         let mut wanted = self.slot.store.data_mut().session.take_registrations();
-        wanted.add_from(self.module.grant().policy());
         let kind = self.module.kind();
-        let takes_changes =
-            self.change.is_some() || self.remote_op.is_some() || self.prerelease.is_some() && kind.change;
+        let takes_changes = self.change.is_some() || self.remote_op.is_some();
         for (registered, handler, export) in [
             (!wanted.timers.is_empty(), kind.tick, "tick-handler"),
             (!wanted.watch.is_empty(), takes_changes, "change-handler"),
@@ -195,9 +186,6 @@ impl Instance {
     pub(super) async fn on_tick(&mut self, name: &str, now: SystemTime) -> Result<bool, RunError> {
         let now = now.duration_since(UNIX_EPOCH).unwrap_or_default();
         let now = u64::try_from(now.as_millis()).unwrap_or(u64::MAX);
-        if let Some(old) = &self.prerelease {
-            return handler!(self, |store| old.on_tick(&mut *store, name, now)).map(|done| done.is_ok());
-        }
         let Some(tick) = &self.tick else { return Ok(true) };
         let done =
             handler!(self, |store| tick.numax_runtime_tick_handler().call_on_tick(&mut *store, name, now))?;
@@ -227,10 +215,6 @@ impl Instance {
 
     /// Tells of changes; false when the handler answered with an error.
     pub(super) async fn on_change(&mut self, letters: &[Letter]) -> Result<bool, RunError> {
-        if let Some(old) = &self.prerelease {
-            let changes = Vec::from_iter(letters.iter().map(|it| (&it.change, it.origin, it.remote)));
-            return handler!(self, |store| old.on_change(&mut *store, &changes)).map(|done| done.is_ok());
-        }
         if let Some(watcher) = &self.watcher {
             let Ok(()) = handler!(self, |store| async {
                 for letter in letters {
@@ -277,9 +261,6 @@ impl Instance {
 
     /// Runs `shutdown`, if there is one.
     pub(super) async fn shutdown(mut self) -> Result<(), RunError> {
-        if let Some(old) = &self.prerelease {
-            return handler!(self, |store| old.shutdown(&mut *store)).map(drop);
-        }
         let Some(lifecycle) = &self.lifecycle else { return Ok(()) };
         let done = handler!(self, |store| lifecycle.numax_runtime_lifecycle().call_shutdown(&mut *store))?;
         done.map_err(shortened).map_err(RunError::Shutdown)

@@ -69,7 +69,6 @@ pub(super) fn new_store(
         sockets,
         session,
         legacy: None,
-        rolls_back_on_5xx: module.exports().prerelease.is_none(),
         #[cfg(feature = "experimental-crdts")]
         merger: module
             .exports()

@@ -4,7 +4,7 @@ use super::{Cost, Session, SessionError, fits, outbox};
 use numax_crdt::Kind;
 use numax_crdt::limits::MAX_KEY;
 use numax_cron::Cron;
-use numax_policy::{Capability, KeyPattern, Policy, Subject, TopicPattern};
+use numax_policy::{Capability, KeyPattern, Subject, TopicPattern};
 use std::time::Duration;
 
 /// Timers, watches and subscriptions that one module may register; more are a mistake or an attack.
@@ -19,15 +19,6 @@ pub struct Registrations {
     pub topics: Vec<TopicPattern>,
     /// Changes by family and key.
     pub watch: Vec<Watch>,
-}
-
-impl Registrations {
-    /// Adds those of a policy's `[events]`, which the policy is known to grant.
-    pub(crate) fn add_from(&mut self, policy: &Policy) {
-        let timer = |(name, period)| Timer { name, when: When::Every(period), one_node: false };
-        self.timers.extend(policy.timers().iter().cloned().map(timer));
-        self.watch.extend(policy.watches().iter().cloned().map(|(kind, keys)| Watch { kind, keys }));
-    }
 }
 
 /// A timer.

@@ -96,7 +96,7 @@ fn an_interface_with_another_signature_is_named_and_what_to_do() {
     let text = e.to_string();
     assert!(matches!(&e, LoadError::Mismatch { module, .. } if module == "broken"), "{text}");
     assert!(
-        text.contains("numax:runtime/local") && text.contains("get") && text.contains("build it again"),
+        text.contains("numax:runtime/local") && text.contains("get") && text.contains("rebuild it"),
         "{text}"
     );
 }
@@ -195,10 +195,7 @@ fn every_import_that_is_not_on_offer_is_listed() {
     assert_eq!(status("wasi:io/poll@0.2.3"), Some(ImportStatus::Provided));
     let text = e.to_string();
     assert!(text.contains("acme:warehouse/stock@1.0.0: unknown") && !text.contains("wasi:io"), "{text}");
-    assert!(
-        text.contains("numax:runtime/crdt@0.2.0: not in numax") && text.contains("build it again"),
-        "{text}"
-    );
+    assert!(text.contains("numax:runtime/crdt@0.2.0: not in numax") && text.contains("rebuild it"), "{text}");
 }
 
 #[test]
@@ -212,7 +209,7 @@ fn a_known_interface_in_another_version_is_told_apart() {
     assert!(
         text.contains(
             "numax:runtime/counters@0.9.0: wrong version; this node offers numax:runtime/counters@0.2.0"
-        ) && text.contains("build it again for that, with this program's `numax build`"),
+        ) && text.contains("rebuild it for that, with this program's `numax build`"),
         "{text}"
     );
 }

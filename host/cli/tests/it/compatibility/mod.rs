@@ -6,7 +6,6 @@ mod data;
 mod interface;
 mod jobs;
 mod migration;
-mod older_apps;
 mod older_settings;
 mod prerelease;
 mod uploads;
