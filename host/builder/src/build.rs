@@ -47,7 +47,7 @@ pub fn build(dir: &Path, mut options: BuildOptions) -> Result<BuildOutput, Build
     let key = inputs.key(project.language)?;
     let cached = match cache.get(&key) {
         Some(found) => {
-            ctx.warn(&copy(&found, &wasm, &cache)?);
+            ctx.warn(&copy(&found, &wasm)?);
             true
         }
         None => {
@@ -55,7 +55,7 @@ pub fn build(dir: &Path, mut options: BuildOptions) -> Result<BuildOutput, Build
             let artifact = Artifact::without_policy(&made)?;
             let traps = own_policy.as_ref().is_some_and(Policy::traps_imports);
             if traps { artifact.trapping_imports() } else { artifact }.check()?;
-            ctx.warn(&copy(&made, &wasm, &cache)?);
+            ctx.warn(&copy(&made, &wasm)?);
             // After an edit during the build nobody knows which of the two versions the tools have read.
             if inputs.key(project.language).is_ok_and(|now| now == key) {
                 cache.put(&key, &wasm);
@@ -91,15 +91,13 @@ fn check_replaceable(wasm: &Path) -> Result<(), BuildError> {
 }
 
 /// Puts the component in place atomically, and returns warnings.
-fn copy(from: &Path, to: &Path, cache: &Cache) -> Result<Vec<String>, BuildError> {
+fn copy(from: &Path, to: &Path) -> Result<Vec<String>, BuildError> {
     if from == to {
         return Ok(Vec::new());
     }
     let outcome = Output::update(to, |output| {
-        // Earlier releases kept no record, but cached what they built. An empty file is a placeholder, as from `mktemp`.
-        if !Output::is_recorded(to)
-            && (cache.has_copy_of(to) || fs::metadata(to).is_ok_and(|it| it.len() == 0))
-        {
+        // An empty file is a placeholder, as from `mktemp`.
+        if fs::metadata(to).is_ok_and(|it| it.len() == 0) {
             output.adopt(to);
         }
         output.copy(from, to, SystemTime::now())

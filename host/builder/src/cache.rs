@@ -1,6 +1,6 @@
 //! Components by the content of everything that went into them.
 
-use crate::output::{BACKUP, Output, fingerprint};
+use crate::output::{BACKUP, Output};
 use crate::wit::Wit;
 use crate::{BuildError, Language, Project};
 use numax_os::files::is_own_output;
@@ -212,15 +212,6 @@ impl Cache {
             return;
         }
         self.trim();
-    }
-
-    /// Whether an entry has the same content as `file`.
-    pub(crate) fn has_copy_of(&self, file: &Path) -> bool {
-        let (Ok(entries), Ok(about)) = (fs::read_dir(&self.dir), fs::metadata(file)) else { return false };
-        let wanted = fingerprint(file);
-        let mut same_size =
-            entries.flatten().filter(|e| e.metadata().is_ok_and(|it| it.len() == about.len()));
-        same_size.any(|entry| fingerprint(&entry.path()) == wanted)
     }
 
     fn trim(&self) {

@@ -2,7 +2,7 @@
 //!
 //! The proof is a record beside the output, `.NAME.numax`, with the SHA-256 of each file as it was written. A file that does
 //! not match the record is somebody else's. It stays where it is, or moves to `.numax-backup` beside the output if the
-//! build needs its name. The build does not fail there, because the outputs of earlier releases have no record.
+//! build needs its name.
 
 use crate::{BuildError, digest};
 use numax_os::replace::{Access, Temporary, replace_file};
@@ -81,7 +81,7 @@ impl Output {
         read_record(root).is_some()
     }
 
-    /// Records an existing file or folder. The caller has proved in another way that numax wrote it.
+    /// Lets the update replace an existing file, which the caller knows to hold nothing of value.
     pub(crate) fn adopt(&mut self, path: &Path) {
         self.recorded.extend(fingerprint(path).map(|found| (self.key(path), found)));
     }
@@ -219,7 +219,7 @@ pub(crate) fn back_up(path: &Path, base: &Path) -> io::Result<Option<String>> {
 }
 
 /// Identifies the content of a regular file. None for links, special files, and what cannot be read.
-pub(crate) fn fingerprint(path: &Path) -> Option<String> {
+fn fingerprint(path: &Path) -> Option<String> {
     let kind = path.symlink_metadata().ok()?.file_type();
     if !kind.is_file() {
         return kind.is_dir().then(|| FOLDER.to_owned());

@@ -36,45 +36,14 @@ pub fn write(project: &Project) -> Result<Vec<String>, BuildError> {
     if project.language == Language::JavaScript {
         link(project)?;
     }
-    let installed = fs::read_to_string(&version).unwrap_or_default();
-    if installed == current {
+    if Output::has_version(&dir, &current) {
         return Ok(Vec::new());
     }
     let outcome = Output::update(&dir, |output| {
-        adopt_unchanged(&dir, &installed, output);
         files.iter().try_for_each(|(name, text)| output.write(&dir.join(name), text))?;
         output.write(&version, &current)
     })?;
     Ok(outcome.warnings)
-}
-
-/// Earlier releases kept no record of each file. Their `.version` is a hash of all files, which proves an unchanged SDK.
-fn adopt_unchanged(dir: &Path, version: &str, output: &mut Output) {
-    let mut found = Vec::new();
-    read_sources(dir, "", &mut found);
-    found.sort();
-    let found: Vec<_> = found.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect();
-    if hash(&[&found]) == version {
-        found.iter().for_each(|(name, _)| output.adopt(&dir.join(name)));
-        output.adopt(&dir.join(".version"));
-    }
-}
-
-/// Collects the names and texts of the files below `dir`, without what editors and test runners leave there.
-fn read_sources(dir: &Path, prefix: &str, found: &mut Vec<(String, String)>) {
-    for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
-        let name = entry.file_name().to_string_lossy().into_owned();
-        if name.starts_with('.') || name == "Cargo.lock" || crate::cache::is_made(&entry.path()) {
-            continue;
-        }
-        match entry.file_type() {
-            Ok(kind) if kind.is_dir() => read_sources(&entry.path(), &format!("{prefix}{name}/"), found),
-            Ok(kind) if kind.is_file() => {
-                found.extend(fs::read_to_string(entry.path()).map(|text| (format!("{prefix}{name}"), text)));
-            }
-            _ => {}
-        }
-    }
 }
 
 /// Puts the SDK where Node and editors look for packages, as npm would: so they need no npm.
@@ -104,7 +73,6 @@ pub fn ensure(project: &Project) -> Result<Vec<String>, BuildError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wit::write_changed;
 
     #[test]
     fn a_project_that_names_the_folder_has_the_sdk_of_this_program() {
@@ -117,9 +85,8 @@ mod tests {
 
         fs::write(&manifest, r#"{"dependencies":{"@numax/sdk":"file:.numax/sdk"}}"#).unwrap();
         let old = dir.path().join(FOLDER).join("src/gone.js");
-        // An SDK as earlier releases wrote it.
-        write_changed(&old, "").unwrap();
-        write_changed(&dir.path().join(FOLDER).join(".version"), &hash(&[&[("src/gone.js", "")]])).unwrap();
+        // The SDK of another version.
+        Output::update(&dir.path().join(FOLDER), |output| output.write(&old, "")).unwrap();
         assert_eq!(ensure(&project).unwrap(), [""; 0]);
         assert!(!old.exists() && dir.path().join(FOLDER).join("src/index.js").is_file());
     }

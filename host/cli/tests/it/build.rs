@@ -186,23 +186,3 @@ fn foreign_files_survive_new_and_build() {
     numax(project, "build").expect(1, &["was edited"]);
     assert!(!is_lost(&"dist/app.policy.toml"));
 }
-
-#[test]
-fn the_output_of_a_release_that_kept_no_records_is_updated() {
-    if !there("python3") {
-        return;
-    }
-    let folder = tempfile::tempdir().unwrap();
-    let project = &folder.path().join("app");
-    numax(folder.path(), "new app --lang python").expect(0, &[]);
-    numax(project, "build").expect(0, &[]);
-    for record in ["dist/.app.wasm.numax", "dist/.app.public.numax"] {
-        fs::remove_file(project.join(record)).unwrap();
-    }
-    for (file, text) in [("app.py", "def http(request): pass\n"), ("public/index.html", "new")] {
-        write(project, file, text);
-        let built = numax(project, "build").expect(0, &[]);
-        assert!(!built.err.contains("warning"), "{}", built.err);
-    }
-    assert_eq!(fs::read_to_string(project.join("dist/app.public/index.html")).unwrap(), "new");
-}
