@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
-use numax_node::config::{ConfigError, Inputs, KEYS, Key, load, older_flags};
+use numax_node::config::{ConfigError, Inputs, KEYS, Key, load};
 use numax_snapshots::AwsVariables;
 
 use crate::exit::{Failure, USAGE};
@@ -23,8 +23,7 @@ impl FromArgMatches for Flags {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let given =
             |key: &Key| Some((key.flag, matches.get_many::<String>(key.flag)?.cloned().collect::<Vec<_>>()));
-        let older = older_flags().filter(|flag| matches.get_flag(flag)).map(|flag| (flag, Vec::new()));
-        Ok(Self(KEYS.iter().filter_map(given).chain(older).collect()))
+        Ok(Self(KEYS.iter().filter_map(given).collect()))
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -35,10 +34,7 @@ impl FromArgMatches for Flags {
 
 impl Args for Flags {
     fn augment_args(command: Command) -> Command {
-        let hidden = |flag: &'static str| {
-            Arg::new(flag).long(flag.trim_start_matches("--")).action(ArgAction::SetTrue).hide(true)
-        };
-        command.args(KEYS.iter().map(arg)).args(older_flags().map(hidden))
+        command.args(KEYS.iter().map(arg))
     }
 
     fn augment_args_for_update(command: Command) -> Command {

@@ -8,7 +8,6 @@ use numax_policy::toml_reader::{Section, Value};
 use numax_snapshots::Location;
 
 use crate::ModuleConfig;
-use crate::older::{self, Successor};
 use crate::settings::{KEYS, Key};
 
 /// What the file says about one setting.
@@ -24,22 +23,14 @@ pub(crate) struct FileLayer {
     /// By the settings' flags.
     pub entries: BTreeMap<&'static str, Entry>,
     pub modules: Vec<ModuleConfig>,
-    /// About older settings, each with its byte offset.
-    pub warnings: Vec<(usize, String)>,
-}
-
-/// The section and name of every current and older setting.
-fn all_names() -> impl Iterator<Item = (&'static str, &'static str)> {
-    let older = older::KEYS.iter().map(|(section, name, _)| (*section, *name));
-    KEYS.iter().map(|key| (key.section, key.name)).chain(older)
 }
 
 /// Names of the sections, and of the modules.
 pub(crate) fn sections() -> Vec<&'static str> {
     let mut names: Vec<&'static str> = Vec::new();
-    for (section, _) in all_names() {
-        if !names.contains(&section) {
-            names.push(section);
+    for key in KEYS {
+        if !names.contains(&key.section) {
+            names.push(key.section);
         }
     }
     names.push("module");
@@ -50,7 +41,6 @@ pub(crate) fn sections() -> Vec<&'static str> {
 pub(crate) fn read(root: &Section<'_>, path: &Path) -> FileLayer {
     let folder = path.parent().unwrap_or(Path::new(""));
     let mut layer = FileLayer::default();
-    let mut older_values = Vec::new();
     for name in sections() {
         if name == "module" {
             let modules = root.get(name).and_then(|value| value.list()).unwrap_or_default();
@@ -59,8 +49,7 @@ pub(crate) fn read(root: &Section<'_>, path: &Path) -> FileLayer {
                 modules.iter().filter_map(|value| module(value, folder, &mut guaranteed)).collect();
             continue;
         }
-        let known: Vec<&str> =
-            all_names().filter(|(section, _)| *section == name).map(|(_, key)| key).collect();
+        let known: Vec<&str> = KEYS.iter().filter(|key| key.section == name).map(|key| key.name).collect();
         let Some(section) = root.get(name).and_then(|value| value.section(&known)) else { continue };
         for key in KEYS.iter().filter(|key| key.section == name) {
             if let Some(value) = section.get(key.name)
@@ -69,45 +58,8 @@ pub(crate) fn read(root: &Section<'_>, path: &Path) -> FileLayer {
                 layer.entries.insert(key.flag, Entry { words, span: value.span() });
             }
         }
-        for (_, key, successor) in older::KEYS.iter().filter(|(section, ..)| *section == name) {
-            older_values.extend(section.get(key).map(|value| (value, *successor)));
-        }
     }
-    for (value, successor) in older_values {
-        let warning = read_older(&value, successor, folder, &mut layer.entries);
-        layer.warnings.extend(warning.map(|warning| (value.span().start, warning)));
-    }
-    layer.warnings.sort();
     layer
-}
-
-/// Adds an older setting to the entries of the current ones, and returns its warning.
-fn read_older(
-    value: &Value<'_>,
-    successor: Successor,
-    folder: &Path,
-    entries: &mut BTreeMap<&'static str, Entry>,
-) -> Option<String> {
-    let old = value.name();
-    let Successor::Renamed(section, name) = successor else {
-        let warning = successor.warning(old, &value.scalar()?);
-        return warning
-            .inspect_err(|help| value.report(format!("`{old}` cannot be enabled"), Some(help)))
-            .ok();
-    };
-    let key = KEYS.iter().find(|key| (key.section, key.name) == (section, name))?;
-    let words = words(key, value, folder)?;
-    // An empty `tls.allowed_peers` was the default and restricted nothing. An empty `network.allowed_peers` rejects every peer.
-    if words.is_empty() {
-        return Some(format!(
-            "`{old}` is empty and restricts nothing; use `{section}.{name}` to restrict peers"
-        ));
-    }
-    if entries.insert(key.flag, Entry { words, span: value.span() }).is_some() {
-        let message = format!("`{old}` is the old name of `{section}.{name}`, which is also set");
-        value.report(message, Some("keep only one of them"));
-    }
-    successor.warning(old, "").ok()
 }
 
 fn words(key: &Key, value: &Value<'_>, folder: &Path) -> Option<Vec<String>> {

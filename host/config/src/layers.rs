@@ -8,7 +8,6 @@ use numax_policy::toml_report::TomlError;
 use numax_snapshots::AwsVariables;
 
 use crate::file::{self, FileLayer};
-use crate::older::{self, Successor};
 use crate::settings::{Key, Said};
 use crate::variables::{self, CONFIG_VARIABLE, DEFAULT_VARIABLES};
 use crate::{ConfigError, NodeConfig, Source};
@@ -41,8 +40,7 @@ pub fn load(inputs: &Inputs) -> Result<NodeConfig, ConfigError> {
     if !issues.is_empty() {
         return Err(ConfigError::File(TomlError::new(&name, &text, issues)));
     }
-    let warnings = resolver.warnings()?;
-    Ok(NodeConfig { aws: inputs.aws.clone(), file: path, modules: layer.modules, warnings, ..config })
+    Ok(NodeConfig { aws: inputs.aws.clone(), file: path, modules: layer.modules, ..config })
 }
 
 /// The file and its text; an absent default file is an empty one.
@@ -81,22 +79,6 @@ impl Resolver<'_> {
         Source::File { path: self.path.to_path_buf(), line }
     }
 
-    /// The warnings about older settings in all layers. Fails for a flag or variable that is refused.
-    fn warnings(&self) -> Result<Vec<String>, ConfigError> {
-        let in_file =
-            self.layer.warnings.iter().map(|(at, text)| format!("{}: {text}", self.file_source(*at)));
-        let mut warnings = Vec::from_iter(in_file);
-        for (name, successor) in older::VARIABLES.iter().chain(older::FLAGS) {
-            let flag = self.inputs.flags.contains_key(name).then_some("true");
-            if let Some(value) = flag.or(self.inputs.variables.get(*name).map(String::as_str)) {
-                let refused =
-                    |why: &str| ConfigError::Value { origin: (*name).to_owned(), wrong: why.to_owned() };
-                warnings.push(successor.warning(name, value).map_err(refused)?);
-            }
-        }
-        Ok(warnings)
-    }
-
     fn said(&self, key: &Key) -> Vec<Said> {
         let split = |text: &String| -> Vec<String> {
             match key.many {
@@ -109,14 +91,8 @@ impl Resolver<'_> {
             let words = words.iter().flat_map(split).collect();
             said.push(Said { words, source: Source::Flag(key.flag), span: None });
         }
-        let renamed =
-            older::VARIABLES.iter().filter(|(_, it)| *it == Successor::Renamed(key.section, key.name));
-        let names = [key.variable].into_iter().chain(renamed.map(|(name, _)| *name));
-        let variables =
-            Vec::from_iter(names.filter_map(|name| Some((name, self.inputs.variables.get(name)?))));
-        if let Some((name, _)) = variables.first() {
-            let words = variables.iter().flat_map(|(_, text)| split(text)).collect();
-            said.push(Said { words, source: Source::Variable(name), span: None });
+        if let Some(text) = self.inputs.variables.get(key.variable) {
+            said.push(Said { words: split(text), source: Source::Variable(key.variable), span: None });
         }
         if let Some(entry) = self.layer.entries.get(key.flag) {
             let source = self.file_source(entry.span.start);

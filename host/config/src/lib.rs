@@ -14,7 +14,6 @@ mod layers;
 mod limits;
 mod live;
 mod network;
-mod older;
 mod settings;
 mod snapshots;
 mod values;
@@ -32,7 +31,6 @@ use numax_runtime::Stdin;
 
 pub use layers::{Inputs, load};
 pub use live::{entry_warning, follow};
-pub use older::older_flags;
 pub use settings::{KEYS, Key, Layers, NodeConfig, Said};
 pub use values::{
     Address, ByteSize, CongestionControl, CopiesShort, CopyCount, DiscoveryMode, Durability, Engine,

@@ -114,8 +114,6 @@ macro_rules! settings {
             pub guarantees: std::collections::BTreeMap<String, numax_runtime::Guarantee>,
             /// What the file has come to say while the node runs, and is not in force.
             pub pending: Vec<String>,
-            /// A message for each older setting that is in use.
-            pub warnings: Vec<String>,
             /// The file that was read, or would have been if it were there.
             pub file: PathBuf,
             /// Modules of the file.
@@ -154,7 +152,6 @@ macro_rules! settings {
                     is_server: false,
                     guarantees: Default::default(),
                     pending: Vec::new(),
-                    warnings: Vec::new(),
                     file: PathBuf::new(),
                     modules: Vec::new(),
                 })

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use numax_policy::text::suggest;
 
 use crate::ConfigError;
-use crate::older;
 use crate::settings::KEYS;
 
 /// The variable that names the file.
@@ -37,10 +36,7 @@ pub fn own_variables() -> impl Iterator<Item = &'static str> {
 
 /// The names among these variables that set nothing.
 pub fn unknown_variables(variables: &BTreeMap<String, String>) -> impl Iterator<Item = &str> {
-    let is_known = |name: &str| {
-        own_variables().any(|own| own == name) || older::VARIABLES.iter().any(|(old, _)| *old == name)
-    };
-    variables.keys().map(String::as_str).filter(move |name| !is_known(name))
+    variables.keys().map(String::as_str).filter(|name| !own_variables().any(|own| own == *name))
 }
 
 /// Fails for an unknown variable that resembles a setting. Ignoring it could leave a protection turned off.
@@ -113,6 +109,7 @@ mod tests {
             ("DURABILTY", "DURABILITY"),
             ("COPY_WAIT", "COPIES_WAIT"),
             ("VOTER", "VOTERS"),
+            ("PEER", "PEERS"),
             ("DATA", "DATASTORE_PATH"),
             ("TRUSTED_PROXIES", "HTTP_TRUSTED_PROXIES"),
             ("API_TOKN", "API_TOKEN"),

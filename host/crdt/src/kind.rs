@@ -110,7 +110,7 @@ impl Kind {
         }
     }
 
-    /// Names of numax 0.1 and of pre-release builds, which policies and command lines still accept.
+    /// The names under a policy's key `crdt`.
     pub fn old_names(self) -> &'static [&'static str] {
         match self {
             Self::Counter => &["gcounter"],
@@ -124,9 +124,9 @@ impl Kind {
         }
     }
 
-    /// The kind with this [`config_name`](Self::config_name), or with one of its [old ones](Self::old_names).
+    /// The kind with this [`config_name`](Self::config_name).
     pub fn from_config_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.config_name() == name || kind.old_names().contains(&name))
+        Self::ALL.into_iter().find(|kind| kind.config_name() == name)
     }
 
     /// The operation to report when the real one is not known any more.
@@ -180,9 +180,6 @@ mod tests {
         for kind in Kind::ALL {
             assert_eq!(Kind::from_number(kind.number()), kind);
             assert_eq!(Kind::from_config_name(kind.config_name()), Some(kind));
-            for old in kind.old_names() {
-                assert_eq!(Kind::from_config_name(old), Some(kind));
-            }
         }
         assert_eq!(Kind::from_number(0), Kind::Heads);
         assert_eq!(Kind::from_number(200), Kind::Other(200));

@@ -27,10 +27,7 @@ pub fn read<T>(
 }
 
 /// Like [`read`]. `removed` has the full names of former keys, each with the help that its error shows.
-///
-/// # Errors
-/// As [`read`].
-pub fn read_with_removed<T>(
+pub(crate) fn read_with_removed<T>(
     file: &str,
     source: &str,
     known: &[&str],

@@ -67,7 +67,6 @@ pub(crate) fn run(args: &ConfigArgs) -> Result<(), Failure> {
         ConfigCommand::Validate { file, settings } => validate(file.clone(), settings),
         ConfigCommand::Show { effective, secrets, running, settings } => {
             let config = load(&settings.inputs()).map_err(settings::failure)?;
-            config.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
             let text = match running {
                 true => Running::at(&config.datastore.value)?
                     .call(async |node| node.get("config", false).await)?,
@@ -97,7 +96,6 @@ fn validate(file: Option<PathBuf>, settings: &SettingsArgs) -> Result<(), Failur
     inputs.file = file.or(inputs.file);
     let config = load(&inputs).map_err(settings::failure)?;
     crate::logging::start(config.log_level.value, config.log_format.value);
-    config.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
     super::run::warn_of_unknown(&inputs, &[]);
     super::run::modules::distinct(&config.modules)?;
     super::run::api::settings(&config)?;

@@ -26,25 +26,6 @@ pub(crate) struct RepairArgs {
     /// Print the result as JSON
     #[arg(long)]
     pub json: bool,
-    // Flags of pre-release builds.
-    #[arg(long, hide = true)]
-    new_epoch: bool,
-    #[arg(long, hide = true)]
-    lift_quarantine: bool,
-    #[arg(long, hide = true, value_name = "PLACE")]
-    snapshots: Option<String>,
-}
-
-fn warn_of_older_flags(args: &RepairArgs) {
-    for (given, flag, reason) in [
-        (args.new_epoch, "--new-epoch", "a node detects by itself when it needs a new origin"),
-        (args.lift_quarantine, "--lift-quarantine", "nodes are no longer quarantined"),
-        (args.snapshots.is_some(), "--snapshots", "use `numax snapshot restore` to recover from a snapshot"),
-    ] {
-        if given {
-            eprintln!("warning: {flag} has no effect: {reason}");
-        }
-    }
 }
 
 /// The owner of a datastore that has no key, such as the files that a restore has kept. A new key would be another node's.
@@ -57,13 +38,6 @@ fn owner_without_key(dir: &Path) -> Option<NodeId> {
 }
 
 pub(crate) fn run(args: &RepairArgs) -> Result<(), Failure> {
-    warn_of_older_flags(args);
-    // Together they meant: lose data only if no snapshot has it.
-    if args.accept_loss && args.snapshots.is_some() {
-        return Err(Failure::usage(
-            "--accept-loss could discard data that a snapshot still has; restore the snapshot, or omit --snapshots",
-        ));
-    }
     let dir = &args.data.dir()?;
     let failed = |error: &dyn std::fmt::Display| Failure::failed(format!("{}: {error}", dir.display()));
     if !dir.join("meta.json").exists() && !dir.join("log").exists() {

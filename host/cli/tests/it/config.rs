@@ -81,3 +81,23 @@ fn what_a_component_lacks_is_said_without_running_it() {
     fs::write(folder.path().join("app.wasm"), b"\0asm\x01\0\0\0").unwrap();
     run(folder.path(), &["check", "app.wasm"]).expect(1, &["core WebAssembly module"]);
 }
+
+#[test]
+fn init_overwrites_a_file_only_with_force() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = folder.path();
+    let file = at.join("node.toml");
+    fs::write(&file, "mine").unwrap();
+    run(at, &["config", "init", "--output", "node.toml"]).expect(1, &["--force"]);
+    assert_eq!(fs::read_to_string(&file).unwrap(), "mine");
+    run(at, &["config", "init", "node.toml", "--force"]).expect(0, &[]);
+    assert!(fs::read_to_string(&file).unwrap().contains("[storage]"));
+}
+
+#[test]
+fn enumerated_values_ignore_case() {
+    let folder = tempfile::tempdir().unwrap();
+    let line = "config show --storage FJALL --durability Fsync --transport TCP --flow-control False";
+    let shown = run(folder.path(), &Vec::from_iter(line.split(' '))).expect(0, &[]).out;
+    assert!(shown.contains("# --storage") && shown.contains("# --transport"), "{shown}");
+}

@@ -122,7 +122,6 @@ fn prepare(args: &ServeArgs, inherit_env: bool) -> Result<(Inputs, NodeConfig, V
         config = load(&inputs).map_err(settings::failure)?;
     }
     logging::start(config.log_level.value, config.log_format.value);
-    config.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     logging::start_traces(&config);
     let modules = modules::wanted(args, &config, inherit_env)?;
     warn_of_unknown(&inputs, &modules);

@@ -29,7 +29,7 @@ pub(crate) struct InspectArgs {
     #[arg(value_name = "KEY")]
     pub key: String,
     /// Only this family: counters, pn-counters, registers, maps, sets, lists, docs, expiring, claims, blobs
-    #[arg(long, alias = "kind", value_name = "FAMILY")]
+    #[arg(long, value_name = "FAMILY")]
     pub family: Option<String>,
     /// Only the row with this name, as shown by `diff` and `inspect`
     #[arg(long, value_name = "ROW")]
@@ -50,11 +50,8 @@ pub(crate) struct KeysArgs {
     #[arg(value_name = "PREFIX", default_value = "")]
     pub prefix: String,
     /// Only this family: counters, pn-counters, registers, maps, sets, lists, docs, expiring, claims, blobs, local [default: all except local]
-    #[arg(long, alias = "kind", value_name = "FAMILY")]
+    #[arg(long, value_name = "FAMILY")]
     pub family: Option<String>,
-    /// Has no effect; accepted for scripts of pre-release builds
-    #[arg(long, hide = true)]
-    pub removed: bool,
     /// Read the state at this time from a running node: RFC 3339, a Unix time, or a form such as "10m ago"
     #[arg(long, value_name = "TIME")]
     pub at: Option<String>,
@@ -71,7 +68,7 @@ pub(crate) struct GetArgs {
     #[arg(value_name = "KEY")]
     pub key: String,
     /// Only this family: counters, pn-counters, registers, maps, sets, lists, docs, expiring, claims, blobs, local
-    #[arg(long, alias = "kind", value_name = "FAMILY")]
+    #[arg(long, value_name = "FAMILY")]
     pub family: Option<String>,
     /// Read the state at this time from a running node: RFC 3339, a Unix time, or a form such as "10m ago"
     #[arg(long, value_name = "TIME")]
@@ -179,7 +176,7 @@ pub(crate) struct DiffArgs {
     #[arg(long)]
     pub all: bool,
     /// Only this family: counters, pn-counters, registers, maps, sets, lists, docs, expiring, claims, blobs
-    #[arg(long, alias = "kind", value_name = "FAMILY")]
+    #[arg(long, value_name = "FAMILY")]
     pub family: Option<String>,
     /// Only keys with this prefix
     #[arg(long, value_name = "PREFIX", default_value = "")]
@@ -233,7 +230,7 @@ pub(crate) struct ExportArgs {
     #[arg(long, value_name = "KEY")]
     pub key: Option<String>,
     /// Only batches that write this family
-    #[arg(long, alias = "kind", value_name = "FAMILY")]
+    #[arg(long, value_name = "FAMILY")]
     pub family: Option<String>,
 }
 

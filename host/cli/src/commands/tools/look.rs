@@ -119,9 +119,6 @@ fn values(args: &LookArgs, key: &str, query: &ValueQuery, json: bool) -> Result<
 }
 
 pub(crate) fn keys(args: &KeysArgs) -> Result<(), Failure> {
-    if args.removed {
-        eprintln!("warning: --removed has no effect: a datastore keeps no record of removed keys");
-    }
     let (prefix, family, at) = (args.prefix.clone(), args.family.clone(), args.at.clone());
     let source = Source::open(&args.look, at.as_deref())?;
     let query = KeyQuery { prefix, family, at, ..KeyQuery::default() };

@@ -1,4 +1,4 @@
-//! Commands, flags, variables, settings, policy keys, metrics and `--json` shapes only grow.
+//! Commands, flags, variables, settings, policy keys, metrics and `--json` shapes stay, unless the changelog says otherwise.
 //!
 //! All names are read from the program's output, so that the list of a release is that of its binary.
 
@@ -14,6 +14,22 @@ use crate::api::sql::write_blog;
 use crate::api::support::Site;
 use crate::files::{command, ok, start};
 use crate::new::{ask, numax, there};
+
+/// Names that were removed on purpose. The changelog must have the last word of each, in backticks.
+const REMOVED: [&str; 12] = [
+    "--debug-protocol",
+    "--tls-insecure",
+    "cli numax keys --removed",
+    "cli numax repair --lift-quarantine",
+    "cli numax repair --new-epoch",
+    "cli numax repair --snapshots",
+    "policy $.capabilities.config",
+    "policy $.events",
+    "policy $.events.cron",
+    "policy $.events.every",
+    "policy $.events.subscribe",
+    "policy $.events.watch",
+];
 
 #[derive(Default)]
 struct Names(BTreeSet<String>);
@@ -199,6 +215,15 @@ impl Names {
 }
 
 #[test]
+fn the_changelog_has_each_removed_name() {
+    let changelog = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../CHANGELOG.md")).unwrap();
+    for removed in REMOVED {
+        let name = removed.rsplit(' ').next().unwrap().trim_start_matches("$.");
+        assert!(changelog.contains(&format!("`{name}`")), "CHANGELOG.md does not name {removed}");
+    }
+}
+
+#[test]
 fn no_released_name_is_removed() {
     let folder = unpack(RELEASES[0], &["components", "backups", "redb"]);
     let (at, mut names) = (folder.path(), Names::default());
@@ -221,7 +246,8 @@ fn no_released_name_is_removed() {
     for release in RELEASES {
         let released = fs::read_to_string(fixture(release, "interface.txt")).unwrap();
         let checked = released.lines().filter(|name| can_build || !name.starts_with("json build"));
-        let lost: Vec<_> = checked.filter(|name| !names.has(name)).collect();
+        let expected = checked.filter(|name| !REMOVED.iter().any(|removed| name.ends_with(removed)));
+        let lost: Vec<_> = expected.filter(|name| !names.has(name)).collect();
         assert!(lost.is_empty(), "removed or changed since {release}: {lost:#?}");
     }
 }

@@ -6,8 +6,8 @@ mod data;
 mod interface;
 mod jobs;
 mod migration;
-mod older_settings;
 mod prerelease;
+mod removed;
 mod uploads;
 mod wit;
 
