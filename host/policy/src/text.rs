@@ -49,6 +49,9 @@ pub fn parse_size(text: &str) -> Result<u64, String> {
 }
 
 /// A TOML basic string with its quotes.
+///
+/// It also escapes the control characters U+0080 to U+009F, which TOML libraries leave as they are. A denial quotes a guest's
+/// text, and terminals act on these characters.
 #[must_use]
 pub fn quote(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
@@ -75,34 +78,14 @@ pub fn suggest<'a>(word: &str, candidates: &[&'a str]) -> Option<&'a str> {
     // swapped pair, an underscore for a dash, a forgotten plural.
     let letters = word.chars().count();
     let allowed = (letters / 3).clamp(1, 3);
+    let word = word.to_lowercase();
     candidates
         .iter()
         .filter(|candidate| letters <= candidate.len() + allowed)
-        .map(|candidate| (distance(word, candidate), *candidate))
+        .map(|candidate| (strsim::osa_distance(&word, &candidate.to_lowercase()), *candidate))
         .filter(|(far, _)| *far <= allowed)
         .min_by_key(|(far, _)| *far)
         .map(|(_, candidate)| candidate)
-}
-
-/// Optimal string alignment distance: insertions, deletions, replacements and swaps of neighbours.
-fn distance(a: &str, b: &str) -> usize {
-    let a: Vec<char> = a.chars().flat_map(char::to_lowercase).collect();
-    let b: Vec<char> = b.chars().flat_map(char::to_lowercase).collect();
-    let mut before: Vec<usize> = Vec::new();
-    let mut last: Vec<usize> = (0..=b.len()).collect();
-    for (i, &from) in a.iter().enumerate() {
-        let mut row = vec![i + 1];
-        for (j, &to) in b.iter().enumerate() {
-            let replaced = last[j] + usize::from(from != to);
-            let mut best = replaced.min(last[j + 1] + 1).min(row[j] + 1);
-            if i > 0 && j > 0 && from == b[j - 1] && a[i - 1] == to {
-                best = best.min(before[j - 1] + 1);
-            }
-            row.push(best);
-        }
-        before = std::mem::replace(&mut last, row);
-    }
-    last[b.len()]
 }
 
 #[cfg(test)]
@@ -133,6 +116,7 @@ mod tests {
         let names = ["gcounter", "pncounter", "lww_register", "lww_map", "orset"];
         assert_eq!(suggest("gcountre", &names), Some("gcounter"));
         assert_eq!(suggest("lww-map", &names), Some("lww_map"));
+        assert_eq!(suggest("ORSET", &names), Some("orset"));
         assert_eq!(suggest("or_set", &names), Some("orset"));
         assert_eq!(suggest("pncounter123", &names), Some("pncounter"));
         assert_eq!(suggest(&"orset".repeat(200_000), &names), None);
