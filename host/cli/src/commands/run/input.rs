@@ -6,6 +6,7 @@
 //! `at_ms` is the time since the run's beginning and does not go back; method GET, no headers and no body are what is
 //! meant when nothing is said. Bodies are in the form of [`numax_store_tools::escape`]. Answers are printed in the same form.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
@@ -13,6 +14,7 @@ use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Method, Request, Response, header};
 use numax_runtime::{EventScript, HttpScript, ScriptError};
 use numax_store_tools::escape::{escape, unescape};
+use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use crate::commands::print;
@@ -22,6 +24,19 @@ use crate::exit::Failure;
 pub(super) struct Input {
     at_ms: u64,
     request: Request<Bytes>,
+}
+
+/// One line of the file.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Line {
+    #[serde(default)]
+    at_ms: u64,
+    method: Option<String>,
+    path: String,
+    headers: Option<BTreeMap<String, String>>,
+    #[serde(default)]
+    body: String,
 }
 
 /// Reads all of them, so that a wrong line is known before anything runs.
@@ -43,36 +58,24 @@ pub(super) fn read(path: &Path) -> Result<Vec<Input>, Failure> {
 }
 
 fn input(line: &str) -> Result<Input, String> {
-    const KNOWN: [&str; 5] = ["at_ms", "method", "path", "headers", "body"];
     let object: Map<String, Value> =
         serde_json::from_str(line).map_err(|error| format!("the line is not a JSON object: {error}"))?;
-    if let Some(name) = object.keys().find(|name| !KNOWN.contains(&name.as_str())) {
-        return Err(format!("unknown field `{name}`; use {}", KNOWN.join(", ")));
+    let Line { at_ms, method, path, headers, body } =
+        serde_path_to_error::deserialize(Value::Object(object)).map_err(|error| error.to_string())?;
+    if !path.starts_with('/') {
+        return Err("`path` does not begin with /".to_owned());
     }
-    let text = |name: &str| match object.get(name) {
-        None => Ok(None),
-        Some(value) => value.as_str().map(Some).ok_or_else(|| format!("`{name}` must be a string")),
-    };
-    let at_ms = match object.get("at_ms") {
-        None => 0,
-        Some(at) => at.as_u64().ok_or("`at_ms` must be a number")?,
-    };
-    let path = text("path")?
-        .filter(|path| path.starts_with('/'))
-        .ok_or("`path` is missing, or does not begin with /")?;
-    let body = unescape(text("body")?.unwrap_or_default()).map_err(|error| error.to_string())?;
-    let method = text("method")?.unwrap_or("GET");
+    let body = unescape(&body).map_err(|error| error.to_string())?;
+    let method = method.as_deref().unwrap_or("GET");
     let method =
         Method::from_bytes(method.as_bytes()).map_err(|_| format!("`{method}` is not an HTTP method"))?;
-    let request = Request::builder().method(method).uri(path).body(Bytes::from(body));
+    let request = Request::builder().method(method).uri(path.as_str()).body(Bytes::from(body));
     let mut request = request.map_err(|error| format!("`{path}` is not a valid path: {error}"))?;
-    for (name, value) in object.get("headers").and_then(Value::as_object).into_iter().flatten() {
-        let value = value.as_str().and_then(|value| HeaderValue::from_str(value).ok());
-        let name_of = HeaderName::from_bytes(name.as_bytes());
-        let (Ok(name), Some(value)) = (name_of, value) else {
-            return Err(format!("the header `{name}` has an invalid name or value"));
-        };
-        request.headers_mut().append(name, value);
+    for (name, value) in headers.unwrap_or_default() {
+        let invalid = || format!("the header `{name}` has an invalid name or value");
+        let header = HeaderName::from_bytes(name.as_bytes()).map_err(|_| invalid())?;
+        let value = HeaderValue::from_str(&value).map_err(|_| invalid())?;
+        request.headers_mut().append(header, value);
     }
     if !request.headers().contains_key(header::HOST) {
         request.headers_mut().insert(header::HOST, HeaderValue::from_static("localhost"));
@@ -129,7 +132,8 @@ mod tests {
             ("{}", "`path`"),
             (r#"{"path": "x"}"#, "`path`"),
             (r#"{"path": "/", "at": 1}"#, "unknown field `at`"),
-            (r#"{"path": "/", "at_ms": "1"}"#, "`at_ms` must be a number"),
+            (r#"{"path": "/", "at_ms": "1"}"#, "at_ms: invalid type"),
+            (r#"{"path": "/", "headers": ["x: y"]}"#, "headers: invalid type"),
             (r#"{"path": "/", "method": "G ET"}"#, "not an HTTP method"),
             (r#"{"path": "/", "headers": {"x y": "z"}}"#, "the header `x y`"),
             (r#"{"path": "/", "body": "\\q"}"#, "backslash"),
