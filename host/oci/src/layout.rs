@@ -11,14 +11,14 @@ use std::collections::BTreeMap;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use oci_client::manifest::{self, OciDescriptor, OciImageManifest, OciManifest};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use wasmparser::{Parser, Payload};
 
 use crate::digest::Digest;
 use crate::error::printable;
-use crate::{Error, MAX_SIZE, Package, files_layer};
+use crate::manifest::{self, Descriptor, Manifest};
+use crate::{Error, MAX_SIZE, Package, files_layer, index};
 
 const CONFIG_TYPE: &str = "application/vnd.wasm.config.v0+json";
 const LAYER_TYPE: &str = "application/wasm";
@@ -101,7 +101,7 @@ impl Blobs {
         };
         let manifest = json!({
             "schemaVersion": 2,
-            "mediaType": manifest::OCI_IMAGE_MEDIA_TYPE,
+            "mediaType": manifest::OCI_MANIFEST,
             "config": descriptor(CONFIG_TYPE, &config),
             "layers": layers,
         });
@@ -159,13 +159,13 @@ impl Blobs {
 impl Contents {
     /// Refuses a manifest that is too large or holds no component, before any blob is downloaded.
     pub(crate) fn of(manifest: &[u8]) -> Result<Self, Error> {
-        let parsed =
-            serde_json::from_slice(manifest).map_err(|error| Error::Malformed("manifest", printable(error)));
-        let OciManifest::Image(OciImageManifest { config, layers, .. }) = parsed? else {
+        if index::candidates(manifest).is_some() {
             return Err(Error::NotWasm("an index of container images"));
-        };
-        let is_image = [manifest::IMAGE_CONFIG_MEDIA_TYPE, manifest::IMAGE_DOCKER_CONFIG_MEDIA_TYPE]
-            .contains(&config.media_type.as_str());
+        }
+        let Manifest { config, layers } = serde_json::from_slice(manifest)
+            .map_err(|error| Error::Malformed("manifest", printable(error)))?;
+        let is_image =
+            [manifest::OCI_IMAGE_CONFIG, manifest::DOCKER_IMAGE_CONFIG].contains(&config.media_type.as_str());
         let component = match Vec::from_iter(layers.iter().filter(|layer| is_wasm(layer)))[..] {
             [layer] => Blob::of(layer)?,
             [] if is_image => return Err(Error::NotWasm("a container image")),
@@ -182,7 +182,7 @@ impl Contents {
 }
 
 impl Blob {
-    fn of(descriptor: &OciDescriptor) -> Result<Self, Error> {
+    fn of(descriptor: &Descriptor) -> Result<Self, Error> {
         let blob = Digest::parse(&descriptor.digest).zip(u64::try_from(descriptor.size).ok());
         let invalid =
             || Error::Malformed("manifest", "a blob lacks its SHA-256 digest or its size".to_owned());
@@ -195,9 +195,9 @@ impl Blob {
 }
 
 /// `oras push` gives a file a generic type unless it is told one, so the file's name counts too.
-fn is_wasm(layer: &OciDescriptor) -> bool {
+fn is_wasm(layer: &Descriptor) -> bool {
     let title = layer.annotations.as_ref().and_then(|annotations| annotations.get(TITLE));
-    [LAYER_TYPE, manifest::WASM_LAYER_MEDIA_TYPE].contains(&layer.media_type.as_str())
+    [LAYER_TYPE, manifest::WASM_CONTENT_LAYER].contains(&layer.media_type.as_str())
         || title.is_some_and(|title| title.ends_with(".wasm"))
 }
 

@@ -13,6 +13,7 @@ mod files_layer;
 pub mod fuzz;
 mod index;
 mod layout;
+mod manifest;
 mod package;
 mod reference;
 mod registry;

@@ -3,20 +3,15 @@
 use bytes::Bytes;
 use http::Method;
 use http::header::ACCEPT;
-use oci_client::manifest as types;
 
 use crate::digest::Digest;
 use crate::layout::{Blob, Blobs, Contents};
+use crate::manifest::{DOCKER_INDEX, DOCKER_MANIFEST, OCI_INDEX, OCI_MANIFEST};
 use crate::session::Session;
 use crate::transport::{Request, header};
 use crate::{Error, Reference, index, upload};
 
-const MANIFEST_TYPES: [&str; 4] = [
-    types::OCI_IMAGE_MEDIA_TYPE,
-    types::OCI_IMAGE_INDEX_MEDIA_TYPE,
-    types::IMAGE_MANIFEST_MEDIA_TYPE,
-    types::IMAGE_MANIFEST_LIST_MEDIA_TYPE,
-];
+const MANIFEST_TYPES: [&str; 4] = [OCI_MANIFEST, OCI_INDEX, DOCKER_MANIFEST, DOCKER_INDEX];
 
 /// The most manifests of an index that are fetched. Each takes a request, which counts against the registry's rate limit.
 const MAX_CANDIDATES: usize = 16;
@@ -28,14 +23,14 @@ pub(crate) async fn push(session: &mut Session, reference: &Reference, blobs: Bl
     }
     let request = session.request(Method::PUT, &format!("manifests/{}", reference.version()))?;
     let digest = Digest::of(&blobs.manifest).to_string();
-    let (_, response) = session.send(request.body(types::OCI_IMAGE_MEDIA_TYPE, blobs.manifest)).await?;
+    let (_, response) = session.send(request.body(OCI_MANIFEST, blobs.manifest)).await?;
     // By its digest, because another push may have moved the tag already.
     upload::confirm("manifest", response.status(), fetch_manifest(session, &digest).await.map(|_| true))
 }
 
 /// The manifest or the index that a reference names.
 pub(crate) async fn manifest(session: &mut Session, reference: &Reference) -> Result<Bytes, Error> {
-    fetch_manifest(session, reference.version()).await
+    fetch_manifest(session, &reference.version()).await
 }
 
 async fn fetch_manifest(session: &mut Session, tag_or_digest: &str) -> Result<Bytes, Error> {

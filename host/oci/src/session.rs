@@ -57,20 +57,19 @@ pub(crate) struct Session {
 
 impl Session {
     pub(crate) async fn open(reference: &Reference, access: Access, options: Options) -> Result<Self, Error> {
-        let (image, is_plain) =
-            (&reference.image, options.plain_http.unwrap_or_else(|| reference.is_loopback()));
+        let is_plain = options.plain_http.unwrap_or_else(|| reference.is_loopback());
         let scheme = if is_plain { "http" } else { "https" };
         let repository =
-            Url::parse(&format!("{scheme}://{}/v2/{}/", image.resolve_registry(), image.repository()));
+            Url::parse(&format!("{scheme}://{}/v2/{}/", reference.api_host(), reference.repository));
         let actions = match access {
             Access::Pull => "pull",
             Access::Push => "pull,push",
         };
         let mut session = Self {
-            transport: Transport::new(image.registry(), options.timeout),
-            registry: image.registry().to_owned(),
+            transport: Transport::new(&reference.registry, options.timeout),
+            registry: reference.registry.clone(),
             repository: repository.map_err(|error| Error::Connect(printable(error)))?,
-            scope: format!("repository:{}:{actions}", image.repository()),
+            scope: format!("repository:{}:{actions}", reference.repository),
             credentials: Credentials::Anonymous,
             problem: None,
             challenge: None,
