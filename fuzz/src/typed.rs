@@ -5,11 +5,11 @@
 mod env_file;
 
 use bytes::Bytes;
+use numax_crdt::names;
 use numax_cron::{Schedule, Zone};
 use numax_history::{Time, parse_time};
-use numax_store_tools::escape::{escape, unescape};
 use numax_store_tools::import::Import;
-use numax_store_tools::names;
+use numax_text::escape::{escape, unescape};
 
 /// An error names a line of the file. Names and values are taken literally, and single quotes make a value unambiguous.
 pub(crate) fn env(input: Bytes) -> bool {

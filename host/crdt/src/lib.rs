@@ -9,6 +9,7 @@
 //!
 //! The map of the crate:
 //! - [`id`], [`vector`], [`hlc`]: who wrote what, how much of it is known, and when;
+//! - [`names`]: how origins, batches and times are written for people;
 //! - [`key`], [`kind`], [`limits`]: how data is named and how large it may be;
 //! - [`op`], [`batch`]: what one turn wrote and its frozen binary form;
 //! - [`row`], [`apply`](mod@apply): how an operation changes a row, and the rule by which two replicas merge one;
@@ -31,6 +32,7 @@ pub mod id;
 pub mod key;
 pub mod kind;
 pub mod limits;
+pub mod names;
 pub mod op;
 pub mod position;
 pub mod row;

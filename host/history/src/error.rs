@@ -1,9 +1,10 @@
 //! Why the past cannot be read.
 
+use numax_crdt::names::time;
 use numax_crdt::{ApplyError, CodecError};
 use numax_replica::{LogError, OpenError};
 use numax_store::KvError;
-use numax_store_tools::{DatastoreError, names::time};
+use numax_store_tools::DatastoreError;
 
 /// Why the past cannot be read. Nothing was changed. Times are Unix milliseconds.
 #[derive(Debug, thiserror::Error)]

@@ -2,9 +2,10 @@
 
 use std::{cmp::Reverse, sync::Arc};
 
+use numax_crdt::names::time;
 use numax_crdt::{Batch, VersionVector, batch::Skimmer};
 use numax_replica::at_rest::{Rebuilder, StateView};
-use numax_store_tools::{names::time, store::Store};
+use numax_store_tools::store::Store;
 
 use crate::{
     Base, HistoryError, Progress, Scope, Timeline,

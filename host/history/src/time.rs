@@ -1,7 +1,7 @@
 //! Parses the times that users give.
 
 use chrono::format::{Parsed, StrftimeItems};
-use numax_store_tools::names::time;
+use numax_crdt::names::time;
 
 /// The forms of a date and a time of day, in upper case and without the zone.
 const FORMS: [&str; 11] = [

@@ -9,6 +9,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use numax_crdt::names::time;
 use numax_crdt::{
     Batch, VersionVector,
     batch::{SkimmedOps, Skimmer},
@@ -18,7 +19,6 @@ use numax_replica::{
     at_rest::{PinnedSegment, StateView},
 };
 use numax_store::KvRead;
-use numax_store_tools::names::time;
 
 use crate::{Base, CheckpointTime, HistoryError, Progress, Scope, Source, cut::Cut, datastore::Datastore};
 

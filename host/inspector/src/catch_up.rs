@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use numax_crdt::names::{dot, parse_dot};
 use numax_crdt::{Dot, NodeId};
-use numax_store_tools::names::{dot, parse_dot};
 use tokio::time::{sleep, timeout};
 
 use crate::calls::Request;

@@ -13,7 +13,7 @@ use numax_introspect::KnownNode;
 use numax_introspect::format::{now_ms, printable};
 use numax_net::NetHandle;
 use numax_snapshots::facts::Member;
-use numax_store_tools::state_file;
+use numax_store::state_file;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;

@@ -9,7 +9,8 @@ use numax_introspect::format::clip;
 use numax_replica::Replica;
 use numax_replica::at_rest::StateView;
 use numax_store::KvError;
-use numax_store_tools::{escape::escape, summary};
+use numax_store_tools::summary;
+use numax_text::escape::escape;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

@@ -3,8 +3,8 @@
 use base64::prelude::{BASE64_STANDARD, Engine};
 use numax_blobs::StoredUpload;
 use numax_crdt::Key;
+use numax_crdt::names::{dot, parse_dot};
 use numax_replica::UploadId;
-use numax_store_tools::names::{dot, parse_dot};
 use serde::{Deserialize, Serialize};
 
 /// A [`StoredUpload`] in a request.

@@ -213,8 +213,8 @@ impl Snapshot {
 
 /// The JSON form of a version vector: the list of its last batches.
 pub mod dots {
+    use numax_crdt::names;
     use numax_crdt::{Dot, VersionVector};
-    use numax_store_tools::names;
     use serde::{Deserialize, Deserializer, Serializer, de::Error};
 
     /// # Errors

@@ -1,6 +1,6 @@
 //! Names of snapshots: the time, to be sorted and read, and a part of the content's hash.
 
-use numax_store_tools::names::time;
+use numax_crdt::names::time;
 
 /// `20261122T220501.123Z-1a2b3c4d`: sorted by name is sorted by time.
 pub(crate) fn new(created_ms: u64, content: &blake3::Hash) -> String {

@@ -10,18 +10,18 @@ use std::{
 };
 
 use bytes::Bytes;
+use numax_crdt::names;
 use numax_crdt::{
     Key, Kind, Origin, RowFacts, VersionVector, Write,
     family::text,
     row::{RemoteWrite, merged},
 };
+use numax_text::escape::escape;
 use serde_json::{Value as Json, json};
 
 use crate::{
     DatastoreError,
-    escape::escape,
     inspect::{rows, shown, shown_json},
-    names,
     store::{Store, families},
 };
 

@@ -3,12 +3,14 @@
 use bytes::Bytes;
 use numax_blobs::Manifest;
 use numax_claims::rows as claims;
+use numax_crdt::names::time;
 use numax_crdt::{Key, Kind, Range, family::entries};
 use numax_expiry::{Entry, Row, Timed, Window};
 use numax_replica::at_rest::StateView;
+use numax_text::escape::escape;
 use serde_json::{Map, Value as Json, json};
 
-use crate::{DatastoreError, escape::escape, names::time};
+use crate::DatastoreError;
 
 /// A value of one of these families.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,19 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use numax_crdt::names::{self, time};
 use numax_crdt::{
     Batch, Dot, HeadFacts, Hlc, Key, Kind, Position, Range, RowFacts, RowsInOrder, Write,
     codec::Reader,
     family::{HEAD, describe},
 };
 use numax_replica::at_rest::Source;
+use numax_text::escape::escape;
 use serde_json::{Value as Json, json};
 
 use crate::{
-    DatastoreError,
-    escape::escape,
-    extended,
-    names::{self, time},
+    DatastoreError, extended,
     store::Store,
     value::{Value, is_there},
 };

@@ -6,14 +6,11 @@
 //! - [`diff`](mod@diff): two of them beside each other;
 //! - [`log`]: a log as lines of JSON, and back; [`replay`](mod@replay): a datastore from a log;
 //! - [`put`](mod@put): replaces a datastore's rows in one step, for snapshots and [`repair`](mod@repair);
-//!   [`migrate`](mod@migrate): moves the rows to another engine;
-//! - [`state_file`]: the small JSON files beside the rows;
-//! - [`escape`], [`names`]: how bytes, batches and times are written and read.
+//!   [`migrate`](mod@migrate): moves the rows to another engine.
 
 #![forbid(unsafe_code)]
 
 pub mod diff;
-pub mod escape;
 pub mod extended;
 pub mod import;
 pub mod inspect;
@@ -21,12 +18,10 @@ pub mod listing;
 pub mod log;
 pub mod look;
 pub mod migrate;
-pub mod names;
 pub mod put;
 pub mod repair;
 pub mod replay;
 pub mod scratch;
-pub mod state_file;
 pub mod store;
 pub mod summary;
 pub mod value;

@@ -2,20 +2,20 @@
 
 use std::ops::Bound;
 
+use numax_crdt::names::time;
 use numax_crdt::{Key, Kind};
 use numax_introspect::{KeyFacts, KeyPage, KeyQuery, ValueFacts, ValueQuery};
 use numax_store::Table;
+use numax_text::escape::{escape, unescape};
 use serde_json::{Value as Json, json};
 
 use crate::{
     DatastoreError,
-    escape::{escape, has_backslash, unescape},
     extended::Extended,
     inspect::inspect,
-    names::time,
     pieces::Pieces,
     store::{Store, key, kinds},
-    value::{Value, is_there},
+    value::{Value, has_backslash, is_there},
 };
 
 /// Keys of one answer, and rows, unless somebody says otherwise.

@@ -3,9 +3,10 @@
 use base64::prelude::{BASE64_STANDARD, Engine};
 use numax_blobs::Manifest;
 use numax_crdt::{Key, Kind};
+use numax_text::escape::escape;
 use serde_json::Value as Json;
 
-use crate::{DatastoreError, escape::escape, extended::Extended, store::Store};
+use crate::{DatastoreError, extended::Extended, store::Store};
 
 /// The rest of a file that is being exported.
 pub(crate) struct Pieces {

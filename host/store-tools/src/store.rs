@@ -13,8 +13,9 @@ use numax_replica::{
     engine_of, lock,
 };
 use numax_store::{FsDisk, FsGenerations, Generations, copy_dir};
+use numax_text::escape;
 
-use crate::{DatastoreError, escape, scratch::Scratch};
+use crate::{DatastoreError, scratch::Scratch};
 
 /// The rows of one moment and the log: of a copy of a stopped datastore, or of one that this process has open.
 pub struct Store {
@@ -160,7 +161,7 @@ pub fn recover(dir: &Path, engine: Engine) -> Result<(NodeId, StateView), OpenEr
     Ok((node, StateView::new(rows.current().view()?)?))
 }
 
-/// The key that an argument names, in the form of [`escape`](crate::escape).
+/// The key that an argument names, in the form of [`escape`](numax_text::escape).
 ///
 /// # Errors
 /// [`DatastoreError::Usage`] when it does not lead to bytes, or is longer than keys are.

@@ -7,9 +7,9 @@ use numax_crdt::{Dot, Hlc, Key, Kind, Range, RowFacts, Rows, RowsInOrder};
 use numax_introspect::format::{clip, size};
 use numax_introspect::views::SummaryQuery;
 use numax_replica::at_rest::{StateView, now_ms};
+use numax_text::escape::{escape, unescape};
 
 use crate::DatastoreError;
-use crate::escape::{escape, unescape};
 use crate::extended::{Extended, readable};
 use crate::inspect::row_name;
 use crate::store::{key, kinds};

@@ -7,9 +7,10 @@ use numax_crdt::{
     family::{HEAD, counters, entries, exists, lists},
 };
 use numax_replica::at_rest::StateView;
+use numax_text::escape::escape;
 use serde_json::{Value as Json, json};
 
-use crate::{DatastoreError, escape::escape, extended::Extended, store::Store};
+use crate::{DatastoreError, extended::Extended, store::Store};
 
 /// A value as its readers see it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -210,4 +211,18 @@ pub fn get(store: &Store, key: &Key, kinds: &[Kind]) -> Result<Vec<(Kind, Value)
         }
     }
     Ok(found)
+}
+
+/// Whether a line of an export has a backslash in a string that can have escapes. The strings of a document have none.
+#[must_use]
+pub fn has_backslash(family: &str, key: &str, value: &Json) -> bool {
+    fn has_any(value: &Json) -> bool {
+        match value {
+            Json::String(text) => text.contains('\\'),
+            Json::Array(elements) => elements.iter().any(has_any),
+            Json::Object(fields) => fields.iter().any(|(name, value)| name.contains('\\') || has_any(value)),
+            _ => false,
+        }
+    }
+    key.contains('\\') || Kind::from_config_name(family) != Some(Kind::Doc) && has_any(value)
 }

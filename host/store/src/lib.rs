@@ -4,6 +4,8 @@
 //! Each has a real implementation ([`FsGenerations`], [`FsDisk`]) and one in memory with the faults of real hardware
 //! ([`MemGenerations`], [`MemDisk`], [`Faults`]), so that tests can crash it at every operation. This crate knows
 //! nothing of replication: keys and values are bytes.
+//!
+//! [`state_file`] reads and writes the small JSON files beside the rows.
 
 #![forbid(unsafe_code)]
 
@@ -12,6 +14,7 @@ pub mod fault;
 pub mod generations;
 pub mod kv;
 pub mod mem;
+pub mod state_file;
 
 mod engine;
 mod layers;

@@ -2,8 +2,12 @@
 //!
 //! Editors and shells on Windows write UTF-8 with a byte order mark, or UTF-16. Every reader of such a file calls
 //! [`decode`], so all files follow one rule: they are UTF-8, unless a byte order mark says that they are UTF-16.
+//!
+//! [`escape`] gives binary data a text form.
 
 #![forbid(unsafe_code)]
+
+pub mod escape;
 
 use std::io::{self, ErrorKind};
 use std::path::Path;

@@ -4,10 +4,8 @@ use bytes::Bytes;
 use numax_crdt::limits::{MAX_KEY, RESERVED_PREFIX};
 use numax_crdt::{Key, Kind, Rows, Write, family::named, row};
 use numax_replica::at_rest::StateView;
-use numax_store_tools::{
-    escape::unescape,
-    look::{KEYVALUE_PREFIX, is_app_data},
-};
+use numax_store_tools::look::{KEYVALUE_PREFIX, is_app_data};
+use numax_text::escape::unescape;
 
 use crate::UndoError;
 

@@ -2,7 +2,7 @@
 
 use numax_crdt::{Key, Kind};
 use numax_introspect::{UndoEntry, UndoOutcome, format::clip};
-use numax_store_tools::escape::escape;
+use numax_text::escape::escape;
 
 /// Characters of a value or a field that a report shows.
 const SHOWN_CHARS: usize = 120;

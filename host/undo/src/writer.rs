@@ -1,10 +1,10 @@
 //! Collects an undo's writes into batches, and reports each entry once its outcome is known.
 
 use bytes::Bytes;
+use numax_crdt::names::time;
 use numax_crdt::{Key, Kind, Put, Write};
 use numax_introspect::{UndoEntry, UndoOutcome, UndoSummary};
 use numax_replica::{Draft, DraftError, LocalBatch, Mark, Replica, WriterId};
-use numax_store_tools::names::time;
 use tokio::runtime::Handle;
 
 use crate::{Claim, Host, Options, UndoError, report};

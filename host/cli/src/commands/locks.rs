@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 use numax_introspect::format::{ago, printable, wrap};
 use numax_introspect::{LockFacts, LockKind, LockState};
-use numax_store_tools::escape::{escape, unescape};
+use numax_text::escape::{escape, unescape};
 
 use super::print_checked;
 use crate::exit::Failure;

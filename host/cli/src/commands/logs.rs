@@ -49,7 +49,7 @@ pub(crate) fn run(args: &LogsArgs) -> Result<(), Failure> {
 /// Guests write to the log, so control characters are escaped and further lines are indented.
 fn format_record(record: &LogRecord) -> String {
     let level = format!("{:?}", record.level).to_uppercase();
-    let mut line = format!("{} {level:>5} ", numax_store_tools::names::time(record.time_ms));
+    let mut line = format!("{} {level:>5} ", numax_crdt::names::time(record.time_ms));
     let module = record.module.as_ref().map(|module| format!("{module}: ")).unwrap_or_default();
     for letter in module.chars().chain(record.message.chars()) {
         match letter {

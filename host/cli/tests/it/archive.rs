@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use numax_crdt::names::time;
 use numax_replica::at_rest::now_ms;
-use numax_store_tools::names::time;
 use serde_json::Value;
 
 use crate::files::{command, ok, start};

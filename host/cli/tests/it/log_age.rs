@@ -2,8 +2,8 @@
 
 use std::fs;
 
+use numax_crdt::names::time;
 use numax_replica::at_rest::now_ms;
-use numax_store_tools::names::time;
 use serde_json::Value;
 
 use crate::api::support::{Site, until};

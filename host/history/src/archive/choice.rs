@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use numax_crdt::names::time;
 use numax_crdt::{NodeId, VersionVector};
 use numax_snapshots::{Facts, Repository};
-use numax_store_tools::names::time;
 
 use super::{
     Archive, ArchiveError, lineage,

@@ -2,9 +2,9 @@
 
 use std::{fmt, sync::Arc};
 
+use numax_crdt::names::time;
 use numax_crdt::{NodeId, VersionVector};
 use numax_snapshots::{Facts, Manifest, facts::Restore};
-use numax_store_tools::names::time;
 
 use super::{
     Archive, Period,

@@ -5,8 +5,8 @@ use numax_introspect::format::printable;
 use numax_introspect::problem::unavailable;
 use numax_introspect::{Problem, ReleaseQuery, Released};
 use numax_replica::Replica;
-use numax_store_tools::escape::unescape;
 use numax_store_tools::store::key;
+use numax_text::escape::unescape;
 
 use crate::Node;
 

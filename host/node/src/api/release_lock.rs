@@ -5,7 +5,7 @@ use numax_introspect::problem::unavailable;
 use numax_introspect::{LockKind, LockList, Problem};
 use numax_locks::HolderState;
 use numax_replica::Replica;
-use numax_store_tools::escape::{escape, unescape};
+use numax_text::escape::{escape, unescape};
 
 use crate::views::locks::{describe, facts};
 use crate::{Node, claims::locks::HeldLock};

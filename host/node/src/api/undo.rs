@@ -5,13 +5,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use numax_crdt::names::time;
 use numax_history::{HistoryError, Past, Progress, Scope, parse_zoned_time};
 use numax_introspect::format::{count, size};
 use numax_introspect::problem::unavailable;
 use numax_introspect::{Problem, UndoEntry, UndoEvent, UndoRequest, UndoSummary};
 use numax_replica::Replica;
-use numax_store_tools::escape::escape;
-use numax_store_tools::names::time;
+use numax_text::escape::escape;
 use numax_undo::{Claim, Host, Options, Prefixes, Undo, UndoError};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use numax_config::NodeConfig;
 use numax_replica::Replica;
-use numax_store_tools::state_file;
+use numax_store::state_file;
 use serde::{Deserialize, Serialize};
 use tokio::task::AbortHandle;
 

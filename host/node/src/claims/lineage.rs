@@ -11,7 +11,7 @@ use std::time::UNIX_EPOCH;
 use numax_claims::LINEAGE_FILE;
 use numax_replica::at_rest::ROWS;
 use numax_store::FsGenerations;
-use numax_store_tools::state_file;
+use numax_store::state_file;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 

@@ -6,7 +6,7 @@ use std::{fs, io};
 use numax_claims::Seat;
 use numax_crdt::{Dot, Origin};
 use numax_replica::Reader;
-use numax_store_tools::state_file;
+use numax_store::state_file;
 use serde::{Deserialize, Serialize};
 
 #[derive(Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 
 use numax_snapshots::facts::Restore;
-use numax_store_tools::state_file;
+use numax_store::state_file;
 use serde::{Deserialize, Serialize};
 
 const FILE: &str = "restored.json";

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use numax_net::PeerAddr;
 use numax_net::discovery::{DiscoveryError, Found, PeerDiscovery};
-use numax_store_tools::state_file;
+use numax_store::state_file;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;

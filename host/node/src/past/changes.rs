@@ -2,14 +2,15 @@
 
 use std::collections::VecDeque;
 
+use numax_crdt::names;
 use numax_history::{Change, ChangeFilter, parse_time, quiet};
 use numax_inspector::Names;
 use numax_introspect::format::clip;
 use numax_introspect::problem::unavailable;
 use numax_introspect::{HistoryQuery, KeyChange, KeyHistory, Problem};
-use numax_store_tools::escape::escape;
+use numax_store_tools::store;
 use numax_store_tools::value::Value;
-use numax_store_tools::{names, store};
+use numax_text::escape::escape;
 
 use super::{NodePast, problem, refuse_local};
 

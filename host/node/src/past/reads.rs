@@ -1,12 +1,12 @@
 //! Keys and values at a time.
 
 use bytes::Bytes;
+use numax_crdt::names::time;
 use numax_history::{Scope, Time, parse_time, quiet};
 use numax_introspect::problem::unavailable;
 use numax_introspect::{KeyPage, KeyQuery, Problem, ValueFacts, ValueQuery};
-use numax_store_tools::escape::unescape;
-use numax_store_tools::names::time;
 use numax_store_tools::{DatastoreError, look, store};
+use numax_text::escape::unescape;
 
 use super::{NodePast, problem, refuse_local};
 

@@ -7,8 +7,8 @@ use numax_inspector::Names;
 use numax_introspect::problem::unavailable;
 use numax_introspect::{ClaimFacts, ClaimPage, ClaimQuery, Problem, Trouble, VoterFacts};
 use numax_replica::Replica;
-use numax_store_tools::escape::{escape, unescape};
 use numax_store_tools::store::key;
+use numax_text::escape::{escape, unescape};
 
 const MAX_KEYS: usize = 1000;
 

@@ -9,7 +9,7 @@ use numax_introspect::{
 };
 use numax_jobs::{Counters, JobId, JobName, QueueName, QueueStatus, State, Stored};
 use numax_replica::{Draft, DraftError, Replica, WriterId};
-use numax_store_tools::escape::escape;
+use numax_text::escape::escape;
 
 use crate::modules::Modules;
 

@@ -7,7 +7,7 @@ use numax_introspect::{LockFacts, LockKind, LockState, Trouble};
 use numax_locks::HolderState;
 use numax_policy::Capability;
 use numax_runtime::Module;
-use numax_store_tools::escape::escape;
+use numax_text::escape::escape;
 
 use crate::claims::locks::{HeldLock, LockStatus};
 

@@ -5,9 +5,9 @@ use numax_claims::rows;
 use numax_crdt::Key;
 use numax_introspect::{Imported, LineOutcome, LinePreview};
 use numax_replica::{Draft, DraftError, Replica};
+use numax_text::escape::escape;
 
 use super::extended::Claim;
-use crate::escape::escape;
 
 pub(super) const TAKEN: &str = "the key has another owner";
 pub(super) const OFFLINE: &str = "a claim needs a vote; start the node and import again";

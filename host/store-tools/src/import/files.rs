@@ -7,10 +7,10 @@ use std::time::Duration;
 use numax_blobs::{Manifest, Upload};
 use numax_crdt::Key;
 use numax_introspect::Problem;
+use numax_text::escape::escape;
 use parking_lot::Mutex;
 
 use super::extended::{FileHeader, FilePiece};
-use crate::escape::escape;
 
 /// How long a node waits for the request that continues a file. It then removes the chunks.
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -186,7 +186,7 @@ fn checked_update(update: Vec<u8>) -> Result<Vec<u8>, String> {
 fn unescape(text: &str) -> Result<Vec<u8>, String> {
     // The function for arguments also accepts \n, \" and the like, which would silently change JSON text and Windows paths.
     let is_strict = text.split(r"\\").all(|part| part.split('\\').skip(1).all(|rest| rest.starts_with('x')));
-    crate::escape::unescape(text).ok().filter(|_| is_strict).ok_or_else(|| {
+    numax_text::escape::unescape(text).ok().filter(|_| is_strict).ok_or_else(|| {
         let start = String::from_iter(text.chars().take(80)).replace(char::is_control, " ");
         format!("`{start}` has an invalid escape; write a backslash as \\\\ and a byte as \\xNN")
     })

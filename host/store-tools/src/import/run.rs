@@ -4,6 +4,7 @@ use bytes::Bytes;
 use numax_introspect::problem::unavailable;
 use numax_introspect::{ImportOptions, Imported, KeyWrite, LineOutcome, LinePreview, Problem};
 use numax_replica::Replica;
+use numax_text::escape::escape;
 
 use super::check::Checker;
 use super::claims::{Ballot, OFFLINE};
@@ -12,7 +13,7 @@ use super::lines::{self, Line};
 use super::parse::{self, NewValue, Target};
 use super::writer::Writer;
 use super::{ONE_WRITER, is_replicated};
-use crate::escape::{escape, has_backslash};
+use crate::value::has_backslash;
 
 const AMBIGUOUS: &str = "the line is ambiguous, because its backslashes may be escapes; pass --escaped for an export of \
                          numax 0.2.2 or earlier, or --plain-strings to store the strings as they are";

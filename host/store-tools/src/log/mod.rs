@@ -11,7 +11,7 @@
 //! OP = {"family": name or number, "key", "row": its name, or null for that of the origin, "takes": [DOT],
 //!       "put": {"hlc", "value"} or null}
 //! ```
-//! Keys, rows and values are in the form of [`escape`](crate::escape). The binary form of a batch is a function of its content,
+//! Keys, rows and values are in the form of [`escape`](numax_text::escape). The binary form of a batch is a function of its content,
 //! so the lines lead back to the very bytes. `end`, `remote` and `time` are for people and not read.
 
 mod later;

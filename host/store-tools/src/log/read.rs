@@ -3,11 +3,13 @@
 use std::io::BufRead;
 
 use bytes::Bytes;
+use numax_crdt::names;
 use numax_crdt::{Batch, Dot, Hlc, Key, Kind, Op, Put, RowName};
+use numax_text::escape::unescape;
 use serde_json::{Map, Value as Json};
 
 use super::VERSION;
-use crate::{DatastoreError, escape::unescape, names};
+use crate::DatastoreError;
 
 /// The lines of an exported log.
 pub struct Lines<R> {

@@ -2,17 +2,15 @@
 
 use std::{io::Write, ops::RangeInclusive, path::Path};
 
+use numax_crdt::names::{self, OriginPattern, time};
 use numax_crdt::{Batch, Key, Kind, Op, RowName};
 use numax_replica::at_rest::{LOG, Record, Salvaged, Source, salvage};
 use numax_store::FsDisk;
+use numax_text::escape::escape;
 use serde_json::{Map, Value as Json, json};
 
 use super::{VERSION, later::Later};
-use crate::{
-    DatastoreError,
-    escape::escape,
-    names::{self, OriginPattern, time},
-};
+use crate::DatastoreError;
 
 /// Which records are wanted. Everything that is set has to fit.
 #[derive(Debug, Clone, Default)]

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use numax_crdt::names::OriginPattern;
 use numax_crdt::{Kind, NodeId};
 use numax_introspect::{KeyFacts, KeyQuery};
 use numax_replica::Engine;
@@ -10,7 +11,6 @@ use numax_store_tools::{
     inspect::inspect,
     log::{Filter, export},
     look::keys,
-    names::OriginPattern,
     replay::replay,
     store::Store,
     value::{Value, get},

@@ -17,7 +17,7 @@ use bytes::Bytes;
 use numax_config::ModuleConfig;
 use numax_introspect::{Problem, ReleaseRef, Upload};
 use numax_os::owner::create_private_dir;
-use numax_store_tools::state_file;
+use numax_store::state_file;
 use serde::{Deserialize, Serialize};
 
 use crate::modules::{ModuleError, problems, sha256};

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use numax_net::identity::FOLDER;
 use numax_releases::Record;
-use numax_store_tools::state_file;
+use numax_store::state_file;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone)]

@@ -4,7 +4,7 @@
 //! {"at_ms": 0, "method": "POST", "path": "/visits?by=3", "headers": {"content-type": "text/plain"}, "body": "…"}
 //! ```
 //! `at_ms` is the time since the run's beginning and does not go back; method GET, no headers and no body are what is
-//! meant when nothing is said. Bodies are in the form of [`numax_store_tools::escape`]. Answers are printed in the same form.
+//! meant when nothing is said. Bodies are in the form of [`numax_text::escape`]. Answers are printed in the same form.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -13,7 +13,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Method, Request, Response, header};
 use numax_runtime::{EventScript, HttpScript, ScriptError};
-use numax_store_tools::escape::{escape, unescape};
+use numax_text::escape::{escape, unescape};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 

@@ -1,12 +1,12 @@
 //! `numax snapshot restore --at`: builds a datastore for a past time from the log archives of a cluster.
 
+use numax_crdt::names::time;
 use numax_history::archive::{Choice, Line, Plan, Verdict};
 use numax_history::{HistoryError, parse_zoned_time};
 use numax_node::{ConfiguredDatastore, RestoreTarget};
 use numax_replica::at_rest::now_ms;
 use numax_snapshots::facts::Intent;
 use numax_snapshots::{Facts, RestoreOptions};
-use numax_store_tools::names::time;
 use serde_json::{Value, json};
 
 use super::restore::{Outcome, keeping_replaced};

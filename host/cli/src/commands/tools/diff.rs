@@ -2,8 +2,8 @@
 
 use numax_introspect::format::escape_bidi;
 use numax_store_tools::diff::{Options, diff};
-use numax_store_tools::escape::unescape;
 use numax_store_tools::store::{Store, kinds};
+use numax_text::escape::unescape;
 
 use super::args::DiffArgs;
 use super::failure;

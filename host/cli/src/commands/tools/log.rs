@@ -5,12 +5,12 @@ use std::io::{self, BufWriter, Read, Write};
 use std::ops::RangeInclusive;
 use std::path::Path;
 
+use numax_crdt::names::OriginPattern;
 use numax_history::{HistoryError, parse_time};
 use numax_os::owner;
 use numax_replica::at_rest::now_ms;
 use numax_store_tools::DatastoreError;
 use numax_store_tools::log::{Filter, Lines, export};
-use numax_store_tools::names::OriginPattern;
 use numax_store_tools::store::{key, kinds};
 
 use super::args::{ExportArgs, LogArgs, LogCommand};

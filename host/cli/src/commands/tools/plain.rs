@@ -2,7 +2,8 @@
 
 use numax_crdt::Kind;
 use numax_introspect::KeyFacts;
-use numax_store_tools::escape::{has_backslash, unescape};
+use numax_store_tools::value::has_backslash;
+use numax_text::escape::unescape;
 use serde_json::Value;
 
 /// Returns `None` if the key or a string of the value is not UTF-8, which JSON cannot hold.

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use numax_crdt::names::time;
 use numax_introspect::format::now_ms;
-use numax_store_tools::names::time;
 use serde_json::{Value, json};
 
 use super::support::{Node, Site, TOKEN, head, send, until};

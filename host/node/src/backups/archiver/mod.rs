@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 
 use numax_config::NodeConfig;
 use numax_crdt::NodeId;
+use numax_crdt::names::time;
 use numax_history::archive::{Archive, ArchiveError, LastCopy, Schedule, Writer, WriterOptions};
 use numax_inspector::Inspector;
 use numax_introspect::{HistoryFacts, HistoryGap, Trouble};
 use numax_snapshots::{Repository, SnapshotError};
-use numax_store_tools::names::time;
 use tokio::sync::watch;
 
 use crate::backups::facts::gather;

@@ -1,13 +1,10 @@
-//! Bytes as text that leads back: keys, fields, elements and values are bytes, and mostly text.
+//! Writes any bytes as text, and reads them back. Keys, fields, elements and values are bytes, but most of them are text.
 //!
 //! Text stays as it is. A backslash becomes two; control characters and bytes that are no UTF-8 become `\xNN`.
 
 use std::fmt::Write;
 
-use numax_crdt::Kind;
-use serde_json::Value;
-
-/// A text that does not lead back to bytes.
+/// A text with an invalid escape.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{text:?} has an invalid escape; write a backslash as \\\\ and a byte as \\xNN, such as \\xff")]
 pub struct EscapeError {
@@ -69,20 +66,6 @@ pub fn unescape(text: &str) -> Result<Vec<u8>, EscapeError> {
     }
     out.extend_from_slice(rest.as_bytes());
     Ok(out)
-}
-
-/// Whether a line of an export has a backslash in a string that can have escapes. The strings of a document have none.
-#[must_use]
-pub fn has_backslash(family: &str, key: &str, value: &Value) -> bool {
-    fn is_in(value: &Value) -> bool {
-        match value {
-            Value::String(text) => text.contains('\\'),
-            Value::Array(elements) => elements.iter().any(is_in),
-            Value::Object(fields) => fields.iter().any(|(name, value)| name.contains('\\') || is_in(value)),
-            _ => false,
-        }
-    }
-    key.contains('\\') || Kind::from_config_name(family) != Some(Kind::Doc) && is_in(value)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 //! An origin is `NODE/START`, in hexadecimal digits; a batch is `ORIGIN#SEQ`. Data carries whole node ids; on a terminal
 //! eight digits stand for one, and arguments take any beginning of it.
 
-use numax_crdt::{Dot, Hlc, NodeId, Origin};
+use crate::{Dot, Hlc, NodeId, Origin};
 
 /// An origin with its whole node id.
 #[must_use]
