@@ -23,6 +23,7 @@ const LAYERS: &[&[&str]] = &[
     &["runtime"],
     &["live", "jobs"],
     &["serve", "reactive"],
+    &["native"],
 ];
 
 fn layer(module: &str) -> Option<usize> {

@@ -16,13 +16,15 @@ pub struct Config {
     pub catch_up_ms: u64,
     /// How long a home must be missing before its jobs move. A job can arrive sooner than its home's announcement.
     pub takeover_delay_ms: u64,
+    /// Whether the pauses between attempts are shortened at random, so that jobs which failed together do not return together.
+    pub has_jitter: bool,
 }
 
 impl Config {
     /// The defaults.
     #[must_use]
     pub fn new(node: NodeId, seed: u64, durable: VersionVector) -> Self {
-        Self { node, seed, durable, catch_up_ms: 10_000, takeover_delay_ms: 2000 }
+        Self { node, seed, durable, catch_up_ms: 10_000, takeover_delay_ms: 2000, has_jitter: true }
     }
 }
 

@@ -36,6 +36,7 @@ pub mod tables;
 pub mod text;
 pub mod toml_reader;
 pub mod toml_report;
+mod variants;
 mod wasi_version;
 
 pub use capability::{Access, Capability, FsGrant, Subject, Values};

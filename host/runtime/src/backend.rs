@@ -64,6 +64,11 @@ pub trait Backend: Send + Sync + 'static {
         Ok(None)
     }
 
+    /// Returns when a turn that waits for a lock or a document must give up. It is polled only while another turn holds that.
+    async fn lock_timeout(&self, deadline: Instant) {
+        tokio::time::sleep_until(deadline.into()).await;
+    }
+
     /// Checks that this node's clock may set and judge deadlines for the whole cluster.
     ///
     /// # Errors

@@ -23,6 +23,7 @@ mod legacy;
 mod linker;
 mod live;
 mod module;
+pub mod native;
 mod outbound;
 mod reactive;
 mod runtime;

@@ -250,6 +250,7 @@ impl Scheduler {
         if !work.is_empty() {
             self.random = mix(self.random.wrapping_add(1));
             (work.random, work.has_voters) = (self.random, self.facts.majority.is_some());
+            work.has_jitter = self.config.has_jitter;
             work.confirmed = self.confirmations.confirmed();
             self.is_working = true;
             self.effects.push(Effect::Work(work));

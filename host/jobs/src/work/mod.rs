@@ -73,6 +73,7 @@ pub struct Work {
     pub(crate) now_ms: u64,
     pub(crate) random: u64,
     pub(crate) has_voters: bool,
+    pub(crate) has_jitter: bool,
     pub(crate) confirmed: Arc<BTreeMap<Need, VersionVector>>,
     /// The keys that a scan has yet to read.
     pub(crate) scan: Option<Range>,

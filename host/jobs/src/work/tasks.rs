@@ -25,8 +25,12 @@ pub const LOST_ATTEMPT: &str = "the node stopped or was cut off during the attem
 /// The pause after a failed attempt, which counts from 1. It doubles from 2 s to 6 h, and `random` shortens it by up to a fifth.
 #[must_use]
 pub fn retry_pause_ms(attempt: u32, random: u64) -> u64 {
-    let pause = (FIRST_PAUSE_MS << attempt.saturating_sub(1).min(32)).min(MAX_PAUSE_MS);
+    let pause = full_pause_ms(attempt);
     pause - mix(random ^ u64::from(attempt)) % (pause / 5)
+}
+
+fn full_pause_ms(attempt: u32) -> u64 {
+    (FIRST_PAUSE_MS << attempt.saturating_sub(1).min(32)).min(MAX_PAUSE_MS)
 }
 
 impl Work {
@@ -144,7 +148,11 @@ impl Work {
                 (State::Waiting, own.attempt.saturating_sub(1), INTERRUPTED_PAUSE_MS, &own.error)
             }
             Outcome::Retry(error) if own.attempt < limit => {
-                (State::Waiting, own.attempt, retry_pause_ms(own.attempt, own.token), error)
+                let pause_ms = match self.has_jitter {
+                    true => retry_pause_ms(own.attempt, own.token),
+                    false => full_pause_ms(own.attempt),
+                };
+                (State::Waiting, own.attempt, pause_ms, error)
             }
             Outcome::Retry(error) | Outcome::Fail(error) => (State::Failed, own.attempt, 0, error),
         };

@@ -5,7 +5,7 @@
 #![allow(clippy::all, reason = "generated")]
 
 /// Imports: what the host offers.
-pub(crate) mod host {
+pub mod host {
     wasmtime::component::bindgen!({
         inline: "
             package numax:host;

@@ -4,26 +4,28 @@ use super::Answer;
 use super::bindings::host::common::{Error, Host as _};
 use crate::grant::SessionError;
 use crate::instance::Data;
-use crate::session::no_memory;
+use crate::session::{Session, no_memory};
 use numax_limits::{MemoryWait, Size};
 
 /// Runs `work`, which allocates `bytes`. They are reserved only when it starts, because many calls may wait for a processor.
 pub(super) async fn compute<T: Send + 'static>(
-    data: &mut Data,
+    session: &mut Session,
     size: Size,
     bytes: u64,
     mut work: impl FnOnce() -> T + Send + 'static,
 ) -> Answer<T> {
     let mut wait = MemoryWait::default();
     loop {
-        let mut memory = data.session.memory.reserve(0).map_err(|_| no_memory())?;
-        let done =
-            data.cpu.offload(size, move || if memory.resize(bytes) { Ok(work()) } else { Err(work) }).await;
+        let mut memory = session.memory.reserve(0).map_err(|_| no_memory())?;
+        let done = session
+            .cpu()
+            .offload(size, move || if memory.resize(bytes) { Ok(work()) } else { Err(work) })
+            .await;
         work = match done.map_err(|error| SessionError::Unavailable(error.to_string()))? {
             Ok(done) => return Ok(done),
             Err(work) => work,
         };
-        if !data.session.memory.wait_for(&mut wait, bytes).await {
+        if !session.memory.wait_for(&mut wait, bytes).await {
             return Err(no_memory());
         }
     }

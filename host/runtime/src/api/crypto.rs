@@ -48,7 +48,7 @@ impl<T: Send + 'static> Job<T> {
 
     async fn run(self, data: &mut Data) -> Answer<T> {
         let _arguments = data.session.memory.reserve(self.held as u64).map_err(|_| no_memory())?;
-        compute(data, self.size, self.working, self.work).await?.map_err(invalid)
+        compute(&mut data.session, self.size, self.working, self.work).await?.map_err(invalid)
     }
 }
 

@@ -6,6 +6,7 @@ use crate::error::RunError;
 use crate::instance::Data;
 use crate::module::Module;
 use crate::runtime::{Runtime, Slot, begin_call, classify, with_stderr};
+use crate::session::Session;
 use numax_jobs::{Attempt, Outcome};
 use numax_limits::metered;
 use numax_traces::Span;
@@ -95,7 +96,7 @@ impl Instance {
                 RunError::Trap(trap) => RunError::Trap(with_stderr(trap, &store.data().errors.take_said())),
                 error => error,
             })?;
-            let outcome = end_turn(store.data_mut(), attempt, returned).await;
+            let outcome = end_turn(&mut store.data_mut().session, attempt, returned).await;
             store.data_mut().session.end_uploads().await;
             outcome
         };
@@ -108,8 +109,11 @@ impl Instance {
 }
 
 /// Commits the last turn together with the job's end, or rolls it back.
-async fn end_turn(data: &mut Data, attempt: &Attempt, returned: Returned) -> Result<Outcome, Failure> {
-    let session = &mut data.session;
+pub(super) async fn end_turn(
+    session: &mut Session,
+    attempt: &Attempt,
+    returned: Returned,
+) -> Result<Outcome, Failure> {
     let (added, outcome) = match returned {
         Returned::Done => (session.end_job(|draft, now_ms| attempt.done(draft, now_ms)).await, Outcome::Done),
         Returned::Later(delay_ms) => {

@@ -8,11 +8,14 @@ mod script;
 
 pub(crate) use script::JobScript;
 
+use crate::api::bindings::job::Returned;
 use crate::module::Module;
 use crate::runtime::Runtime;
+use crate::session::Session;
 use instance::Failure;
 use numax_crdt::CopyCount;
 use numax_jobs::{Attempt, Outcome, QueueConfig};
+use numax_policy::Policy;
 use numax_traces::{Span, SpanRef, TraceId};
 use pool::Pool;
 use std::collections::BTreeMap;
@@ -44,18 +47,7 @@ impl JobRunner {
 
     /// The module's queues by their names, as the scheduler takes them.
     pub fn queues(&self) -> BTreeMap<String, QueueConfig> {
-        let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        BTreeMap::from_iter(self.module.grant().policy().queues().iter().map(|queue| {
-            let config = QueueConfig {
-                attempts: queue.attempts,
-                concurrency: queue.concurrency,
-                remember_ms: ms(queue.remember),
-                keep_failed_ms: ms(queue.keep_failed),
-                copies: self.copies,
-                schedule: queue.schedule.clone(),
-            };
-            (queue.name.clone(), config)
-        }))
+        queue_configs(self.module.grant().policy(), self.copies)
     }
 
     /// Runs one attempt under its queue's timeout. While the module is full it first waits for an instance, without a limit.
@@ -110,6 +102,31 @@ impl JobRunner {
 impl std::fmt::Debug for JobRunner {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_tuple("JobRunner").field(&self.module.name()).finish()
+    }
+}
+
+/// The queues of a policy by their names. `copies` is the number of nodes that must store a job before it starts.
+pub fn queue_configs(policy: &Policy, copies: CopyCount) -> BTreeMap<String, QueueConfig> {
+    let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+    BTreeMap::from_iter(policy.queues().iter().map(|queue| {
+        let config = QueueConfig {
+            attempts: queue.attempts,
+            concurrency: queue.concurrency,
+            remember_ms: ms(queue.remember),
+            keep_failed_ms: ms(queue.keep_failed),
+            copies,
+            schedule: queue.schedule.clone(),
+        };
+        (queue.name.clone(), config)
+    }))
+}
+
+/// Ends the last turn of an attempt whose handler has run natively.
+pub async fn end_attempt(session: &mut Session, attempt: &Attempt, returned: Returned) -> Outcome {
+    match instance::end_turn(session, attempt, returned).await {
+        Ok(outcome) => outcome,
+        Err(Failure::Retry(error)) => Outcome::Retry(storable(&error)),
+        Err(Failure::Final(error)) => Outcome::Fail(storable(&error)),
     }
 }
 

@@ -274,7 +274,7 @@ fn shortened(error: String) -> String {
 }
 
 /// A change as a guest gets it; none for a key that is not UTF-8.
-fn told(letter: &Letter) -> Option<Change> {
+pub(super) fn told(letter: &Letter) -> Option<Change> {
     let Letter { change, origin, remote, .. } = letter;
     Some(Change {
         family: change.kind.config_name().to_owned(),
@@ -287,7 +287,7 @@ fn told(letter: &Letter) -> Option<Change> {
 }
 
 /// The arguments of each `on-remote-op` call for a change: family, key, kind and node. A key that is not UTF-8 has none.
-fn remote_ops(letter: &Letter) -> Vec<(String, &str, &'static str, Option<String>)> {
+pub(super) fn remote_ops(letter: &Letter) -> Vec<(String, &str, &'static str, Option<String>)> {
     let Some(key) = letter.change.key.as_str() else { return Vec::new() };
     let family = letter.change.kind.config_name();
     let calls = letter.remote_ops.iter();

@@ -9,6 +9,7 @@ mod changes;
 mod delivery;
 mod instance;
 mod mailbox;
+pub(crate) mod native;
 mod peers;
 mod remote_ops;
 mod schedule;

@@ -17,6 +17,7 @@ mod instances;
 mod invoke;
 mod kept;
 mod live;
+pub(crate) mod native;
 mod reply;
 mod router;
 mod routes;

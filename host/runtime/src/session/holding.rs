@@ -1,6 +1,7 @@
 //! How a turn gets what only one can hold at a time: locks and documents. Both are given in order of arrival.
 
 use super::{Lost, NodeState, Session, SessionError, fits};
+use crate::backend::Backend;
 use crate::grant::deadlocks::Exclusive;
 use numax_crdt::Key;
 use numax_limits::{Account, Role, Size};
@@ -37,6 +38,7 @@ pub(super) struct Timeout {
 /// A turn that is about to wait for something that others hold.
 pub(super) struct Waiter<'a> {
     node: Arc<NodeState>,
+    backend: Arc<dyn Backend>,
     /// Its module, if it serves a request: then it may have to give up for its memory. That of handlers would not become free.
     request: Option<Arc<Account>>,
     holds: BTreeSet<Exclusive>,
@@ -55,7 +57,7 @@ impl Waiter<'_> {
         timeout: Timeout,
         wait: impl Future<Output = T>,
     ) -> Result<T, SessionError> {
-        let Waiter { node, request, holds, wants, name } = self;
+        let Waiter { node, backend, request, holds, wants, name } = self;
         // A turn that has the local lock of a name waits only for the cluster.
         let has_local = matches!(wants, Exclusive::Lock { .. }) && holds.contains(&wants);
         let waiting = (!has_local).then(|| node.waits.begin(holds, wants));
@@ -66,7 +68,7 @@ impl Waiter<'_> {
                 waiting.as_ref()?.refused().await;
                 Some(())
             } => ": its holder is waiting for this turn, which is a deadlock; take locks and edit documents in the same order everywhere".to_owned(),
-            () = tokio::time::sleep_until(timeout.at.into()) => format!(" within {} s: other turns hold it; try again", timeout.stated.as_secs()),
+            () = async { backend.lock_timeout(timeout.at).await } => format!(" within {} s: other turns hold it; try again", timeout.stated.as_secs()),
             Some(()) = async {
                 request.as_ref()?.lock_wait_cancelled().await;
                 Some(())
@@ -162,7 +164,7 @@ impl Session {
     pub(super) fn waiter<'a>(&self, wants: Exclusive, name: &'a str) -> Waiter<'a> {
         let holds = self.documents().chain(self.locks.keys().copied()).collect();
         let request = (self.memory.role() != Role::LongLived).then(|| self.grant.account().clone());
-        Waiter { node: self.node.clone(), request, holds, wants, name }
+        Waiter { node: self.node.clone(), backend: self.backend.clone(), request, holds, wants, name }
     }
 
     /// Whether the open turn holds a lock or a document.

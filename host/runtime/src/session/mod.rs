@@ -14,6 +14,7 @@ mod holding;
 mod jobs;
 pub(crate) mod live;
 mod memory;
+mod native;
 mod node_state;
 mod outbox;
 mod registrations;
@@ -180,8 +181,8 @@ impl Session {
         self.writer
     }
 
-    #[cfg(test)]
-    pub(crate) fn cpu(&self) -> &Arc<CpuMeter> {
+    /// The meter that its calls are charged to.
+    pub fn cpu(&self) -> &Arc<CpuMeter> {
         &self.cpu
     }
 
