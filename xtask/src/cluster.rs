@@ -106,11 +106,6 @@ impl Node {
         self.arguments.push(module.display().to_string());
     }
 
-    /// Runs another module in place of its first one, from the next start.
-    pub fn replace_module(&mut self, module: &Path) {
-        self.arguments[0] = module.display().to_string();
-    }
-
     /// Adds a flag with its value.
     pub fn flag(&mut self, flag: &str, value: impl std::fmt::Display) {
         self.arguments.extend([flag.into(), value.to_string()]);

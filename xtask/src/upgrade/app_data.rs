@@ -1,4 +1,4 @@
-//! Expiring values, claims and files in a cluster with nodes that know none of them.
+//! Expiring values, claims and files in a cluster of two versions.
 
 use crate::cluster::{AGREE, Node, State, agree};
 use crate::shell;
@@ -40,7 +40,6 @@ pub fn run([old, new]: [&Path; 2], guest: &Path, home: &Path) -> Result<()> {
     let early = export(&source)?;
     stop(&mut source)?;
     // After a restore no running node has the data in its log, so late nodes need a state transfer.
-    // In 3bec7056, `snapshot create --data` needs a stopped node.
     stop(&mut first)?;
     numax(&first, &["snapshot", "create"])?;
     numax(&first, &["snapshot", "restore", "latest"])?;

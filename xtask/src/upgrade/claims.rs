@@ -11,10 +11,6 @@ const VOTERS: [&str; 3] = ["voter-a", "voter-b", "voter-c"];
 
 /// After each step, every node wins a new key, refuses a key that another node has won, and exports all claims so far.
 pub fn run([old, new]: [&Path; 2], guest: &Path, home: &Path) -> Result<()> {
-    if !shell::program(old).args(["claims", "--help"]).output()?.status.success() {
-        eprintln!("   the old program has no claims, so it cannot vote");
-        return Ok(());
-    }
     let mut nodes = Vec::<Node>::new();
     for name in VOTERS {
         let mut node = Node::new(old, home, name, guest)?;
@@ -40,7 +36,7 @@ pub fn run([old, new]: [&Path; 2], guest: &Path, home: &Path) -> Result<()> {
     Ok(())
 }
 
-pub(super) fn claim_on_each(nodes: &[Node], won: &mut Vec<String>) -> Result<()> {
+fn claim_on_each(nodes: &[Node], won: &mut Vec<String>) -> Result<()> {
     for (node, other) in nodes.iter().zip(nodes.iter().cycle().skip(1)) {
         let key = format!("key-{:02}", won.len());
         until(node, &format!("win {key}"), || Ok(claim(node, &key, "ada")?.0))?;

@@ -1,4 +1,4 @@
-//! Rich documents in a cluster with nodes that know only plain ones.
+//! Rich documents in a cluster of two versions.
 
 use crate::cluster::{AGREE, Node};
 use crate::setup;

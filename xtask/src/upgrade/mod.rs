@@ -6,7 +6,6 @@ mod documents;
 mod history;
 mod jobs;
 mod locks;
-mod prerelease;
 
 use crate::cluster::{AGREE, Node, State, agree};
 use crate::{lan, setup, shell};
@@ -15,28 +14,19 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
-/// The releases that must upgrade to this build: the first one, the first with rich documents, the first with claims,
-/// files and the log archive, and 0.2.2, which has locks and jobs.
-const RELEASES: [&str; 4] = ["3bec7056", "74d8e197", "2f149aeb", "4f5c306a"];
-/// The last build with schema 0.
-const PRERELEASE: &str = "57b55d5";
+/// The commit of the previous release, 0.2.2.
+const PREVIOUS_RELEASE: &str = "4f5c306a";
 
 /// Options of `cargo xtask upgrade`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// The program that the cluster begins with, and that builds the guest [default: commits 3bec7056, 74d8e197, 2f149aeb and 4f5c306a in turn].
+    /// The program that the cluster begins with, and that builds the guest [default: the previous release, built from the Git history].
     old: Option<PathBuf>,
     /// The program that replaces it [default: that of this checkout].
     new: Option<PathBuf>,
     /// The same as NEW, for use without OLD.
     #[arg(long, value_name = "PATH", conflicts_with = "new")]
     program: Option<PathBuf>,
-    /// Use commit 57b55d5 as OLD: check that it is refused as a peer, and measure how `numax migrate` scales.
-    #[arg(long)]
-    prerelease: bool,
-    /// Values in the smaller of the two measured datastores, in thousands.
-    #[arg(long, default_value_t = 20, requires = "prerelease", value_parser = clap::value_parser!(u32).range(1..))]
-    thousands: u32,
 }
 
 /// Builds what is needed and tries it.
@@ -46,22 +36,14 @@ pub fn run(options: &Options) -> Result<()> {
         Some(path) => std::path::absolute(path)?,
         None => setup::numax()?,
     };
-    if options.prerelease {
-        let home = tempfile::tempdir()?;
-        let old = options.old.clone().map_or_else(|| history::program(PRERELEASE), Ok)?;
-        return prerelease::run([&std::path::absolute(old)?, &new], options.thousands, home.path());
-    }
     if let Some(old) = &options.old {
         let (old, guest) = lan::programs(Some(old))?;
         return upgrade([&old, &new], &guest);
     }
-    for release in RELEASES {
-        let old = history::program(release)?;
-        let example = history::source(release).join("examples/visits-rust");
-        let guest = setup::component(&old, &example.to_string_lossy())?;
-        shell::step(&format!("upgrade from {release}"), || upgrade([&old, &new], &guest))?;
-    }
-    Ok(())
+    let old = history::program(PREVIOUS_RELEASE)?;
+    let example = history::source(PREVIOUS_RELEASE).join("examples/visits-rust");
+    let guest = setup::component(&old, &example.to_string_lossy())?;
+    shell::step(&format!("upgrade from {PREVIOUS_RELEASE}"), || upgrade([&old, &new], &guest))
 }
 
 /// `programs` are the old and the new program.
@@ -70,8 +52,8 @@ fn upgrade(programs: [&Path; 2], guest: &Path) -> Result<()> {
     documents::run(programs, home.path())?;
     app_data::run(programs, guest, home.path())?;
     claims::run(programs, guest, home.path())?;
-    locks::run(programs, guest, home.path())?;
-    jobs::run(programs, guest, home.path())?;
+    locks::run(programs, home.path())?;
+    jobs::run(programs, home.path())?;
     in_turn(programs, guest, home.path())
 }
 

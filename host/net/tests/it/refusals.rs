@@ -234,7 +234,6 @@ async fn a_prerelease_peer_is_told_that_it_is_too_old() {
     let (_endpoint, connection) = Rogue::with(&old, &old).dial(server.addr()).await;
     let connection = connection.unwrap();
     let mut ready = connection.open_uni().await.unwrap();
-    // `cargo xtask upgrade --prerelease` checks this with the real program.
     ready.write_all(b"\xff\0\0\0\x09\x01instance").await.unwrap();
     for message in [server.report().await.to_string(), connection.closed().await.to_string()] {
         assert!(message.contains("too old") && message.contains("numax migrate"), "{message}");

@@ -1,4 +1,4 @@
-//! The guest of `cargo xtask upgrade` for documents. It imports only what numax 0.2.0 has.
+//! The guest of `cargo xtask upgrade` for documents. The previous release builds it.
 
 use numax::Doc;
 use numax::http::{Request, Result};
