@@ -1,4 +1,4 @@
-//! The cluster guide and the claims guide: nodes come and go, and voters and the CA change.
+//! The cluster guide and the claims guide: nodes come and go, and the voters change.
 
 use super::releases;
 use crate::drill::Drill;
@@ -196,17 +196,4 @@ pub fn restart_each(drill: &mut Drill) -> Result<()> {
         drill.claim_names(node)?;
     }
     Ok(())
-}
-
-/// The `ca` folder is lost. All members get a certificate of a new CA, and restart.
-pub fn replace_ca(drill: &mut Drill) -> Result<()> {
-    drill.run_command("rm -r ca && numax ca init")?;
-    for node in drill.cluster.running() {
-        drill.run_command(&format!("numax ca issue --other-cluster --data {node}"))?;
-    }
-    drill.model.revoked.clear();
-    drill.model.has_earlier_ca = true;
-    restart_each(drill)?;
-    drill.model.rebuilt_ms = now_ms();
-    releases::after_trust_change(drill)
 }

@@ -8,6 +8,7 @@ mod locks;
 mod members;
 mod releases;
 mod restores;
+mod trust;
 mod undo;
 
 pub use backups::note_time;
@@ -44,7 +45,7 @@ const ALL: &[Operation] = &[
     operation("lose-disk", 2, members::lose_disk),
     operation("revoke", 2, members::revoke),
     operation("change-voters", 2, members::change_voters),
-    operation("replace-ca", 1, members::replace_ca),
+    operation("replace-ca", 1, trust::replace_ca),
     operation("snapshot", 2, backups::snapshot),
     operation("prune", 1, backups::prune),
     operation("prune-empty", 1, backups::prune_on_empty_node),
@@ -57,7 +58,7 @@ const ALL: &[Operation] = &[
     operation("restore-hold", 2, locks::restore_hold),
     operation("deploy", 2, releases::deploy),
     operation("rollback", 2, releases::rollback),
-    operation("replace-key", 1, releases::replace_key),
+    operation("replace-key", 1, trust::replace_key),
 ];
 
 impl Operation {

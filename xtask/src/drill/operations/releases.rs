@@ -1,8 +1,7 @@
-//! The deployment guide: releases, rollbacks and a new signing key.
+//! The deployment guide: releases and rollbacks.
 //!
 //! All versions share one component, so the nodes compile it once. They differ in the static file `/version`.
 
-use super::members;
 use crate::drill::Drill;
 use crate::drill::model::{RELEASE, Release};
 use crate::drill::nodes::Node;
@@ -71,7 +70,7 @@ pub fn rollback(drill: &mut Drill) -> Result<()> {
 }
 
 /// Publishes an earlier release under a new number. One from before a new CA or key needs the flags that allow it.
-fn sign_again(drill: &mut Drill, target: &Release) -> Result<()> {
+pub fn sign_again(drill: &mut Drill, target: &Release) -> Result<()> {
     let (node, writer) = (drill.pick_running()?, drill.pick_running()?);
     let mut command = format!("numax rollback app --to {} --key release.key --node {node}", target.number);
     if target.trust_changes < drill.model.trust_changes {
@@ -94,31 +93,4 @@ fn note_release(drill: &mut Drill, node: Node, version: &str, report: &str) -> R
     model.release_may_be_ignored = false;
     model.data.record(RELEASE, Some(version), node, true);
     Ok(())
-}
-
-/// Every node gets a new key in `trusted_keys`, in place of the old one.
-pub fn replace_key(drill: &mut Drill) -> Result<()> {
-    let earlier = format!("key_{}", drill.model.next_number());
-    drill.cluster.script.capture(&earlier, "echo $key")?;
-    drill.model.earlier_keys.push(earlier);
-    drill.cluster.script.capture("key", "rm release.key && numax policy keygen release.key")?;
-    members::restart_each(drill)?;
-    after_trust_change(drill)
-}
-
-/// The operator may add a node, which cannot verify the old release. Then the operator signs that release again, deploys
-/// a new one, or forgets to.
-pub fn after_trust_change(drill: &mut Drill) -> Result<()> {
-    drill.model.trust_changes += 1;
-    drill.model.release_may_be_ignored = true;
-    drill.settle()?;
-    if drill.one_in(3) {
-        members::add(drill)?;
-        drill.settle()?;
-    }
-    match (drill.random.up_to(2), drill.model.releases.last().cloned()) {
-        (0, _) => Ok(()),
-        (1, Some(newest)) => sign_again(drill, &newest),
-        _ => publish(drill).map(drop),
-    }
 }
