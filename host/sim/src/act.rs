@@ -1,4 +1,4 @@
-//! What nodes do: turns, commits, syncs, and carrying out what the protocol asks for.
+//! Drives the simulated nodes: it runs their turns and commits, and applies the effects of their protocol and their datastore.
 
 use crate::deeds::Deeds;
 use crate::families::{Call, set, with_rows};
@@ -16,18 +16,18 @@ use numax_replica::core::machine::{self as store, Done, Effects, Task};
 use numax_replica::{Draft, DraftError, Durability, Health, Request, Response};
 use numax_wire::{Message, WireError, decode, encode};
 
-/// The node-local key under which a turn that writes node-local values leaves its number: it is in the same batch as the
-/// turn's replicated writes, so after a crash both are there or none.
+/// A turn that writes node-local values stores its number under this node-local key. That write is in the same batch as the
+/// turn's replicated writes, so a crash keeps both or neither.
 pub(crate) const TURN_KEY: &[u8] = b"turn";
 
-/// More calls than a turn has, so that each call of a run has a number of its own.
-const CALLS: u64 = 1_000;
+/// No turn has this many calls, so each call of a run gets a unique number.
+const CALL_NUMBERS_PER_TURN: u64 = 1_000;
 
-/// Bytes that wait on a line before the node behind them is told.
-const TOLD: u64 = 2_000;
+/// The sender is told its backlog when more than this many bytes are queued on a link.
+const BACKLOG_REPORT_BYTES: u64 = 2_000;
 
 impl World<'_> {
-    /// Gives a node's protocol an event and carries out what it asks for.
+    /// Passes an event to a node's protocol, and applies the effects.
     pub(crate) fn step(&mut self, node: usize, event: Event) {
         self.tell_claims(node, &event);
         self.tell_locks(node, &event);
@@ -44,11 +44,11 @@ impl World<'_> {
             self.schedule.put(wake, What::Timer { node, life: life.number });
         }
         for effect in effects {
-            self.effect(node, effect);
+            self.apply_protocol_effect(node, effect);
         }
     }
 
-    fn effect(&mut self, node: usize, effect: Effect) {
+    fn apply_protocol_effect(&mut self, node: usize, effect: Effect) {
         let Some(life) = self.life_number(node) else { return };
         if let Effect::Ask { ask: Ask::Ingest(batches), .. } = &effect {
             self.stats.received += batches.len() as u64;
@@ -75,11 +75,11 @@ impl World<'_> {
             Effect::MemberChanged(member) => self.member_changed(node, member),
             Effect::CaughtUp => self.joined(node),
             Effect::PeerReady { .. } => {}
-            Effect::Report(report) => self.report(node, &report),
+            Effect::Report(report) => self.check_report(node, &report),
         }
     }
 
-    fn report(&mut self, node: usize, report: &Report) {
+    fn check_report(&mut self, node: usize, report: &Report) {
         self.trace.note((self.now, "report", node, std::mem::discriminant(report)));
         if let Report::RowsDiffer { peer } = report
             && !self.plan.twins
@@ -87,7 +87,7 @@ impl World<'_> {
             self.oracle
                 .violation("convergence", format!("node {node} has the vector of {peer} and other rows"));
         }
-        // A peer that ends before it says hello, or whose hello is lost, is no news; nor is a copy of this node.
+        // Two refusals are expected: of a peer whose hello never arrives, and of a clone of this node.
         if let Report::Refused { error, .. } = report
             && !matches!(error, WireError::NoHello | WireError::SameNode)
         {
@@ -108,9 +108,9 @@ impl World<'_> {
         if matches!(message, Message::Members(numax_swim::Message::Updates(_))) {
             self.claim_bytes += self.net.bytes - before;
         }
-        let waits = matches!(message, Message::Piece { .. });
-        if waits || self.net.backlog(self.now, node, link) > TOLD {
-            self.tell_backlog(node, 0);
+        let is_piece = matches!(message, Message::Piece { .. });
+        if is_piece || self.net.backlog(self.now, node, link) > BACKLOG_REPORT_BYTES {
+            self.schedule_backlog_report(node, 0);
         }
     }
 
@@ -126,23 +126,23 @@ impl World<'_> {
         }
     }
 
-    /// Lets everything through again, and what waited for that first.
+    /// Ends all partitions, and sends the frames that they held back.
     pub(crate) fn heal(&mut self) {
         self.block_only(Vec::new());
     }
 
-    /// The same, except in these directions.
-    pub(crate) fn block_only(&mut self, ways: Vec<Pair>) {
+    /// Like [`heal`](Self::heal), but blocks these directions.
+    pub(crate) fn block_only(&mut self, directions: Vec<Pair>) {
         let held = self.net.heal();
-        self.net.block(ways);
+        self.net.block(directions);
         for (from, link, frame) in held {
             self.transmit(from, link, &frame);
         }
     }
 
-    /// Lets a node hear soon how much of what it sent waits.
-    fn tell_backlog(&mut self, node: usize, after: u64) {
-        let at = self.now + after;
+    /// Schedules a report of a node's backlog, unless one is scheduled already.
+    fn schedule_backlog_report(&mut self, node: usize, delay_ms: u64) {
+        let at = self.now + delay_ms;
         let Some(life) = self.nodes.get_mut(node).and_then(|node| node.life.as_mut()) else { return };
         if !std::mem::replace(&mut life.backlog_due, true) {
             let life = life.number;
@@ -150,21 +150,23 @@ impl World<'_> {
         }
     }
 
-    /// Tells a node how much of what it sent waits, again and again until nothing does.
+    /// Tells a node how many bytes are queued on each of its links. The report repeats until all queues are empty.
     pub(crate) fn backlog(&mut self, node: usize, life: u64) {
-        self.life(node, life).into_iter().for_each(|life| life.backlog_due = false);
+        if let Some(life) = self.life(node, life) {
+            life.backlog_due = false;
+        }
         let links = self.net.links_of(node).into_iter();
         let waiting: Vec<(LinkId, u64)> =
             links.map(|link| (link, self.net.backlog(self.now, node, link))).collect();
-        let waits = waiting.iter().any(|(_, bytes)| *bytes > 0);
+        let has_backlog = waiting.iter().any(|(_, bytes)| *bytes > 0);
         self.step(node, Event::Backlog(waiting));
-        if waits {
-            self.tell_backlog(node, 200);
+        if has_backlog {
+            self.schedule_backlog_report(node, 200);
         }
     }
 
     pub(crate) fn frame(&mut self, node: usize, link: LinkId, frame: Bytes) {
-        // What was on its way when a connection broke is lost.
+        // A frame is lost if its connection broke while it was in flight.
         if self.net.other_end(link, node).is_none() || self.life_number(node).is_none() {
             return;
         }
@@ -175,7 +177,7 @@ impl World<'_> {
         }
     }
 
-    /// Lets a node dial another. Says whether there was an answer.
+    /// Node `a` dials node `b`. Returns whether `b` responded.
     pub(crate) fn dial(&mut self, (a, b): Pair, expected: Option<NodeId>) -> bool {
         let (Some(first), Some(second)) = (self.life_number(a), self.life_number(b)) else { return false };
         let Some(peer) = self.nodes.get(b).filter(|node| node.paused.is_none()).map(|node| node.id) else {
@@ -189,36 +191,36 @@ impl World<'_> {
             return true;
         }
         self.step(a, Event::Found { address: b.to_string(), peer });
-        if let Some((link, takes)) = self.net.connect((a, b)) {
-            let at = self.now + takes;
+        if let Some((link, handshake_ms)) = self.net.connect((a, b)) {
+            let at = self.now + handshake_ms;
             self.schedule.put(at, What::LinkUp { node: a, life: first, link, peer: b, dialed: true });
             self.schedule.put(at, What::LinkUp { node: b, life: second, link, peer: a, dialed: false });
         }
         true
     }
 
-    /// Ends a connection. Its ends hear of it some time later, a dead one never.
+    /// Closes a connection. Both nodes learn of it after a delay, except a node that is `dead`.
     pub(crate) fn cut(&mut self, link: LinkId, dead: Option<usize>) {
         let Some(ends) = self.net.disconnect(link) else { return };
         for node in [ends.0, ends.1] {
             if dead != Some(node)
                 && let Some(life) = self.life_number(node)
             {
-                let most = if dead.is_some() { 15_000 } else { 200 };
-                let at = self.now + self.net.some_ms(ends, 0, most);
+                let max_delay_ms = if dead.is_some() { 15_000 } else { 200 };
+                let at = self.now + self.net.some_ms(ends, 0, max_delay_ms);
                 self.schedule.put(at, What::LinkDown { node, life, link });
             }
         }
     }
 
-    /// Ends all connections of a node.
+    /// Closes all connections of a node.
     pub(crate) fn cut_all(&mut self, node: usize, dead: Option<usize>) {
         for link in self.net.links_of(node) {
             self.cut(link, dead);
         }
     }
 
-    /// A guest runs a turn, if its node runs.
+    /// Runs a guest's turn, if the node is running.
     pub(crate) fn turn(&mut self, node: usize, calls: &[Call], trap: bool) {
         let life = self.nodes.get(node).and_then(|node| node.life.as_ref());
         if let Some(life) = life.filter(|life| self.plan.flow && is_held_back(life)).map(|life| life.number) {
@@ -231,7 +233,7 @@ impl World<'_> {
         if self.plan.flow {
             self.publish_for(node, number);
         }
-        // Of a disk that has lost rows only what it gives away is looked at.
+        // A node whose disk has silently lost rows runs no turns. Only what it sends to its peers is checked.
         let Some(life) =
             self.nodes.get(node).filter(|node| !node.storage.rotten).and_then(|node| node.life.as_ref())
         else {
@@ -256,7 +258,7 @@ impl World<'_> {
                 let at = self.soon(node, 0, 50);
                 self.schedule.put(at, What::Submit { node, life, turn: number, batch });
             }
-            // Somebody edits a text that the turn is to edit: its guest waits, and nothing of it was done.
+            // Another turn is editing the same document. This turn is dropped, and runs again later.
             Err(DraftError::Busy(_)) => {
                 drop(draft);
                 let at = self.soon(node, 5, 100);
@@ -270,7 +272,7 @@ impl World<'_> {
         }
     }
 
-    /// Gives the committer something to do.
+    /// Queues a request for a node's committer.
     pub(crate) fn enqueue(&mut self, node: usize, asker: Asker, request: Request) {
         let at = self.soon(node, 0, 8);
         let Some(life) = self.nodes.get_mut(node).and_then(|node| node.life.as_mut()) else { return };
@@ -286,7 +288,7 @@ impl World<'_> {
         }
     }
 
-    /// Works off the queue as one group.
+    /// Commits all queued requests as one group.
     pub(crate) fn commit(&mut self, node: usize, number: u64) {
         let Some(unix_ms) = self.nodes.get(node).map(|node| node.wall(self.now)) else { return };
         let Some(life) = self.life(node, number) else { return };
@@ -295,9 +297,10 @@ impl World<'_> {
         }
         life.awake = false;
         let (askers, requests): (Vec<_>, Vec<_>) = std::mem::take(&mut life.queue).into_iter().unzip();
-        // First: a group in which the node crashes may be in its log all the same.
+        // The oracle gets the time first, because the group may reach the log even if the node crashes during the commit.
         self.oracle.wall(node, unix_ms);
-        let Some(mut effects) = self.store(node, number, store::Event::Requests { requests, unix_ms }) else {
+        let Some(mut effects) = self.step_store(node, number, store::Event::Requests { requests, unix_ms })
+        else {
             return;
         };
         let results = std::mem::take(&mut effects.results);
@@ -308,7 +311,7 @@ impl World<'_> {
         let Some(life) = self.life(node, number) else { return };
         let position = life.store.core.position();
         if failed {
-            // Some of what failed may be in the log all the same, so the process may go on as somebody new.
+            // A failed request may have reached the log, so the process may continue under a new origin.
             life.origin = None;
         }
         self.inspect_group(node, &effects.applied);
@@ -321,7 +324,7 @@ impl World<'_> {
                     machine.storage.locals.extend(local.map(|dot| (dot, turn)));
                     machine.life.iter_mut().for_each(|life| life.waiting.push_back((position, ticket.dot)));
                 }
-                // Not committed: the guest is told, and nothing of it may be there.
+                // The guest gets an error, and none of the turn's writes may appear.
                 (Asker::Turn(_), _) => {}
                 (Asker::Claims(number), Ok(Response::Committed(ticket))) => {
                     self.edit_committed(node, number, Ok(ticket.dot))
@@ -363,7 +366,7 @@ impl World<'_> {
                 }
             }
         }
-        self.carry_out(node, number, None, effects);
+        self.apply_store_effects(node, number, None, effects);
         for (request, outcome) in answers {
             self.step(node, Event::Told { request, outcome });
         }
@@ -371,8 +374,8 @@ impl World<'_> {
         self.inspect_health(node);
     }
 
-    /// Gives a node's datastore an event; none if its process ends with that.
-    fn store(&mut self, node: usize, number: u64, event: store::Event) -> Option<Effects> {
+    /// Passes an event to a node's datastore. Returns `None` if the process has ended, before or during this step.
+    fn step_store(&mut self, node: usize, number: u64, event: store::Event) -> Option<Effects> {
         let now = self.now;
         let store = &mut self.life(node, number)?.store;
         let before = store.core.log_start_vector();
@@ -381,16 +384,16 @@ impl World<'_> {
         (!self.died(node)).then_some(effects)
     }
 
-    /// Carries out what a datastore asks for, and lets out what may leave by now: batches, and answers that are committed.
-    fn carry_out(&mut self, node: usize, number: u64, read: Option<(u64, bool)>, effects: Effects) {
+    /// Applies a datastore's effects. Then it acknowledges the committed turns, and passes the batches that may be sent to the protocol.
+    fn apply_store_effects(&mut self, node: usize, number: u64, read: Option<(u64, bool)>, effects: Effects) {
         for (task, at) in effects.times {
             let at = at.max(self.soon(node, 0, 4));
             self.schedule.put(at, What::Task { node, life: number, task });
         }
         if let Some(job) = effects.job {
-            let most = if self.slow_jobs && self.soon(node, 0, 3) == self.now { 1_000 } else { 30 };
-            let slow = self.nodes.get(node).map_or(0, |node| node.sync_delay(self.now));
-            let at = self.soon(node, 0, most) + slow;
+            let max_delay_ms = if self.slow_jobs && self.soon(node, 0, 3) == self.now { 1_000 } else { 30 };
+            let sync_delay_ms = self.nodes.get(node).map_or(0, |node| node.sync_delay(self.now));
+            let at = self.soon(node, 0, max_delay_ms) + sync_delay_ms;
             let Some(life) = self.life(node, number) else { return };
             let running = Running { job, read, began: life.store.core.rows_vector().clone() };
             let id = life.jobs.last_key_value().map_or(0, |(id, _)| id + 1);
@@ -404,7 +407,7 @@ impl World<'_> {
             answers.push(dot);
         }
         if life.store.core.health() != Health::Ok {
-            // What was not synced before the log failed may not be shown any more.
+            // Batches that were not synced before the log failed may have been rolled back.
             let vector = life.store.core.rows_vector().clone();
             self.oracle.taken_back(node, &vector);
         }
@@ -427,24 +430,24 @@ impl World<'_> {
         }
     }
 
-    /// The time of a datastore's task has come.
+    /// Starts a datastore's task that is due.
     pub(crate) fn task(&mut self, node: usize, number: u64, task: Task) {
-        if let Some(effects) = self.store(node, number, store::Event::Begin(task)) {
-            self.carry_out(node, number, None, effects);
+        if let Some(effects) = self.step_store(node, number, store::Event::Begin(task)) {
+            self.apply_store_effects(node, number, None, effects);
         }
     }
 
-    /// Begins to read something for the protocol.
+    /// Starts a read for the protocol.
     pub(crate) fn read(&mut self, node: usize, number: u64, request: u64, read: Read) {
         // A disk that is full now fails the read, even if there is room again before its job runs.
         let must_succeed =
             matches!(read, Read::Log { .. }) && self.nodes.get(node).is_some_and(|machine| !machine.bad_disk);
-        if let Some(effects) = self.store(node, number, store::Event::Read(read)) {
-            self.carry_out(node, number, Some((request, must_succeed)), effects);
+        if let Some(effects) = self.step_store(node, number, store::Event::Read(read)) {
+            self.apply_store_effects(node, number, Some((request, must_succeed)), effects);
         }
     }
 
-    /// Runs a job of a datastore, beside which other things have happened since it began.
+    /// Runs a datastore's background job. Other events may have happened since the datastore requested it.
     pub(crate) fn job(&mut self, node: usize, number: u64, id: u64) {
         let Some(Running { job, read, began }) =
             self.life(node, number).and_then(|life| life.jobs.remove(&id))
@@ -453,20 +456,20 @@ impl World<'_> {
         };
         let done = job.run();
         let synced = matches!(done, Done::Sync(Ok(())));
-        let Some(mut effects) = self.store(node, number, store::Event::Done(done)) else { return };
+        let Some(mut effects) = self.step_store(node, number, store::Event::Done(done)) else { return };
         let told = effects.told.take();
         let fails = |life: &Life| life.store.core.flush_failure().is_some();
         let failed = self.life(node, number).is_some_and(|life| fails(life)) || matches!(told, Some(Err(_)));
-        // A failure is tried again; what matters is that nothing is lost by it.
+        // The datastore retries after a failure, so the failure is no violation unless it loses data.
         if failed && self.suspect(node) {
             return;
         }
         if synced {
             self.oracle.synced(node, &began);
         }
-        self.carry_out(node, number, None, effects);
+        self.apply_store_effects(node, number, None, effects);
         if let (Some((request, must_succeed)), Some(mut outcome)) = (read, told) {
-            // As a node does: the protocol has heard of what was applied since.
+            // A real node also updates the vector, because its protocol knows the batches that were applied during the read.
             if let (Ok(Told::Progress { vector, .. }), Some(life)) = (&mut outcome, self.life(node, number)) {
                 *vector = life.store.core.vector();
             }
@@ -477,11 +480,11 @@ impl World<'_> {
     }
 }
 
-/// Does what a turn does: its calls, and its own number, so that its batch can be told from others.
+/// Runs a turn's calls. It also writes the turn's number, which identifies its batch.
 pub(crate) fn run_turn(draft: &mut Draft, number: u64, calls: &[Call]) -> Result<Deeds, DraftError> {
     let mut deeds = Deeds::default();
     for (index, call) in (0..).zip(calls) {
-        call.run(draft, number * CALLS + index, &mut deeds)?;
+        call.run(draft, number * CALL_NUMBERS_PER_TURN + index, &mut deeds)?;
     }
     let name = Bytes::from(number.to_string());
     if deeds.local {

@@ -1,6 +1,7 @@
-//! The host's objects (streams, bodies, timers) that an instance has handles to count as its module's memory.
+//! Counts the host objects that an instance has handles to, such as streams, bodies and timers, as its module's memory.
 //!
-//! They stand in a table that gives out a free place before it grows, and never shrinks. So what is paid for is its length.
+//! The objects are in a resource table, which reuses a free slot before it grows, and never shrinks. Memory is therefore
+//! reserved for the table's length, and not for the number of live objects.
 
 use crate::error::RunError;
 use crate::session::Session;
@@ -8,41 +9,41 @@ use numax_limits::Reservation;
 use std::sync::atomic::Ordering::Relaxed;
 use wasmtime::component::ResourceTable;
 
-/// Those of one instance. A guest that leaks them hits this, if its module's memory lasts.
+/// The most handles of one instance. A guest that leaks handles reaches this limit, unless its module runs out of memory first.
 pub(crate) const MAX_HANDLES: usize = 20_000;
 
-/// Places that are not paid for: a request takes about ten.
-pub(crate) const FREE_HANDLES: u32 = STEP;
+/// The number of slots that need no reservation. A request uses about ten.
+pub(crate) const FREE_HANDLES: u32 = SLOTS_PER_RESERVATION;
 
-/// Places that are paid for at once.
-const STEP: u32 = 32;
+const SLOTS_PER_RESERVATION: u32 = 32;
 
-/// Bytes of a place. The body of a message has more than two kilobytes; what has more than this pays for itself.
-const PLACE: u64 = 4 << 10;
+/// The bytes that are reserved for one slot. An HTTP body takes over 2 KiB. Larger objects reserve their own memory.
+const SLOT_BYTES: u64 = 4 << 10;
 
-/// Places beyond those that are paid for: more than one call makes, which gives at most a hundred folders.
-const AHEAD: usize = 128;
+/// How far the table may grow beyond the reserved slots. One host call creates at most 100 handles, for preopened folders.
+const SPARE_SLOTS: usize = 128;
 
-/// The payment for one table.
+/// The memory that is reserved for one resource table.
 #[derive(Default)]
 pub(crate) struct Handles(Vec<Reservation>);
 
 impl Handles {
-    /// Pays for the places that a call has added.
+    /// Reserves memory for the slots that a host call has added.
     ///
     /// # Errors
     /// If the module has no memory for them.
-    pub(super) fn pay(&mut self, table: &mut ResourceTable, session: &Session) -> Result<(), RunError> {
-        while table.get_any_mut(self.places()).is_ok() {
-            self.0.push(session.memory.reserve(u64::from(STEP) * PLACE)?);
-            session.grant().gauges().handles.fetch_max(self.places().into(), Relaxed);
+    pub(super) fn reserve(&mut self, table: &mut ResourceTable, session: &Session) -> Result<(), RunError> {
+        while table.get_any_mut(self.covered_slots()).is_ok() {
+            self.0.push(session.memory.reserve(u64::from(SLOTS_PER_RESERVATION) * SLOT_BYTES)?);
+            session.grant().gauges().handles.fetch_max(self.covered_slots().into(), Relaxed);
         }
-        // A call that had filled that place only for a moment would else let the table grow unseen.
-        table.set_max_capacity(MAX_HANDLES.min(self.places() as usize + AHEAD));
+        // The loop misses growth if a call has filled the first uncovered slot and freed it again. This limit bounds that growth.
+        table.set_max_capacity(MAX_HANDLES.min(self.covered_slots() as usize + SPARE_SLOTS));
         Ok(())
     }
 
-    fn places(&self) -> u32 {
-        u32::try_from(1 + self.0.len()).map_or(u32::MAX, |steps| steps * STEP)
+    /// The number of slots that are reserved or need no reservation. It is also the index of the first uncovered slot.
+    fn covered_slots(&self) -> u32 {
+        u32::try_from(1 + self.0.len()).map_or(u32::MAX, |groups| groups * SLOTS_PER_RESERVATION)
     }
 }

@@ -22,7 +22,7 @@ impl CallHookHandler<Data> for Preempt {
         'store: 'future,
     {
         if let (CallHook::ReturningFromHost, Data { handles, table, session, .. }) = (event, store.data_mut())
-            && let Err(error) = handles.pay(table, session)
+            && let Err(error) = handles.reserve(table, session)
         {
             return Box::pin(std::future::ready(Err(error.into())));
         }
