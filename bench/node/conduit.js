@@ -25,7 +25,7 @@ const database = new Database('conduit.db');
 database.exec(`
   PRAGMA journal_mode = WAL;
   PRAGMA synchronous = FULL;
-  CREATE TABLE users (id TEXT NOT NULL PRIMARY KEY, username TEXT, email TEXT, bio TEXT, image TEXT);
+  CREATE TABLE users (id TEXT NOT NULL PRIMARY KEY, username TEXT, email TEXT, bio TEXT, image TEXT, passwordVersion TEXT);
   CREATE TABLE articles (
     id TEXT NOT NULL PRIMARY KEY, slug TEXT, title TEXT, description TEXT, body TEXT, tags TEXT, author TEXT, created TEXT, updated TEXT
   );
@@ -55,6 +55,7 @@ const page = database.prepare(`
     (SELECT count(*) FROM favorites f WHERE f.id = a.id) AS favoritesCount
   FROM articles a JOIN users u ON u.id = a.author WHERE true ORDER BY a.created DESC LIMIT @limit OFFSET @offset`);
 const total = database.prepare('SELECT count(a.author) AS articlesCount FROM articles a WHERE true');
+const passwordVersionOf = database.prepare("SELECT coalesce(passwordVersion, '') AS version FROM users WHERE id = ?");
 const bySlug = database.prepare('SELECT id, slug, title, author FROM articles WHERE slug = ? AND author NOT NULL');
 const addComment = database.prepare('INSERT INTO comments VALUES (@article, @comment, @viewer, @body, @created, NULL)');
 const oneComment = database.prepare(`
@@ -79,6 +80,10 @@ const app = root.basePath('/api').use(cors(), async (c, next) => {
   const token = c.req.header('authorization')?.replace(/^(Token|Bearer) /i, '');
   const payload = token ? await verify(token, process.env.JWT_SECRET ?? '', 'HS256').catch(() => undefined) : { sub: '' };
   if (typeof payload?.sub !== 'string') return c.json({ errors: { token: ['is invalid'] } }, 401);
+  if (payload.sub) {
+    const stored = /** @type {{ version: string } | undefined} */ (passwordVersionOf.get(payload.sub));
+    if (String(payload.passwordVersion ?? '') !== (stored?.version ?? '')) return c.json({ errors: { token: ['is for another password'] } }, 401);
+  }
   c.set('viewer', payload.sub);
   return next();
 });
