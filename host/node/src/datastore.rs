@@ -182,6 +182,7 @@ impl Datastore {
                 ..ReplicaConfig::new(&path, node)
             };
             let replica = Replica::open(config).map_err(failed)?;
+            crate::backups::after_restore::clean_up(&path, &replica)?;
             if let Some(name) = cluster {
                 name.keep_in(&path)?;
                 if was_used {

@@ -16,6 +16,17 @@ pub enum NodeError {
         /// Why.
         source: OpenError,
     },
+    /// The sessions that a restore has brought back cannot be removed.
+    #[error(
+        "cannot remove the restored sessions from the datastore {}: {detail}; check the disk, and start the node again",
+        path.display()
+    )]
+    AfterRestore {
+        /// The datastore's folder.
+        path: PathBuf,
+        /// Why.
+        detail: String,
+    },
     /// Keys or certificates.
     #[error(transparent)]
     Identity(#[from] IdentityError),

@@ -4,13 +4,13 @@ use bytes::Bytes;
 use numax_crdt::{Key, Kind, Position, family::lists};
 use numax_expiry::Row as ExpiringRow;
 use numax_introspect::{UndoEntry, UndoOutcome};
-use numax_store_tools::extended::readable;
+use numax_store_tools::{extended::readable, import::NO_RESTORE};
 
 use crate::{
     UndoError,
     diff::{RowPair, for_each_row},
     later::LaterWrites,
-    period::Period,
+    period::{Period, writes},
     report::{self, shown},
     row::{Row, outcome},
     windows,
@@ -25,6 +25,10 @@ pub(crate) fn undo(
 ) -> Result<(), UndoError> {
     if kind == Kind::Register {
         return undo_entry(past, writer, kind, key, Bytes::new());
+    }
+    // A session that has ended must not come back, and neither must an earlier deadline or count of attempts.
+    if kind == Kind::Map && !writes(past.0.before, kind, key, NO_RESTORE.as_bytes())?.is_empty() {
+        return Ok(());
     }
     let mut last_element = None;
     for_each_row(past.0, kind, key, |RowPair { name, before, after }| {

@@ -148,12 +148,12 @@ function operations(tables, run, chosenIds, { getDefaultModelName, getFieldName 
       }));
     },
     async consumeOne(target) {
-      const { table, first, fieldName, modelKey } = await open(target);
+      const { table, first, modelKey } = await open(target);
       return fromRow(table, run((transaction) => {
         const row = first(transaction);
         if (!row) return undefined;
         transaction.remove(table, [row], true);
-        if (modelKey === 'verification') transaction.markUsed(table, row, Number(row[columnFor(table, fieldName('expiresAt')).name]));
+        if (modelKey === 'verification') transaction.usesToken = true;
         return row;
       }));
     },

@@ -17,6 +17,7 @@ import { NumaxError } from '../errors.js';
  * @property {string[][]} unique the sets of columns whose values have one row, besides `id`
  * @property {Reference[]} children the columns that refer to this table
  * @property {boolean} hasSerialIds
+ * @property {boolean} isRestorable false if a row that came back would sign somebody in
  */
 
 /**
@@ -81,6 +82,7 @@ function tableOf(modelKey, { modelName, fields, indexes = [] }, prefix, hasSeria
     unique: distinctColumns(all.filter(({ unique }) => unique)),
     children: [],
     hasSerialIds,
+    isRestorable: modelKey !== 'session' && modelKey !== 'verification',
   };
 }
 

@@ -31,9 +31,8 @@ const MAX_LEFTOVERS = 20;
 /** The percentage of a turn's limits from which removed rows keep their other fields, as leftovers for later commits. */
 const FULL = 80;
 
-/** Milliseconds for which the receipt of a used token outlasts the token, and the longest time that `turn.once` accepts. */
-const RECEIPT_MARGIN = 60 * 60_000;
-const MAX_RECEIPT_AGE = 3650 * 24 * 60 * 60_000;
+/** The field that keeps a restore, an undo and an import from bringing a map back. */
+const NO_RESTORE = '__nx/no-restore';
 
 /** The error for a value that another row has. */
 export class UniqueViolation extends Error {
@@ -66,8 +65,8 @@ const widest = (...locks) => (locks.includes('cluster') ? 'cluster' : locks.find
 export class Transaction {
   /** @type {Map<Table, Map<string, Change>>} */
   #changes = new Map();
-  /** @type {{ key: string, inserted: string, expiresAt: number }[]} */
-  #usedTokens = [];
+  /** Whether this transaction has used a single-use token, and so needs a majority. */
+  usesToken = false;
   /** Whether `commit` has taken locks and not released them. */
   holdsLocks = false;
 
@@ -141,36 +140,6 @@ export class Transaction {
     }
   }
 
-  /**
-   * Lets the commit store a receipt for a token that this transaction removes. An undo or an import can bring the row back, but keeps
-   * the receipt.
-   * @param {Table} table
-   * @param {Row} row
-   * @param {number} expiresAt
-   */
-  markUsed(table, row, expiresAt) {
-    this.#usedTokens.push({ key: table.keyPrefix + row.id, inserted: String(row[INSERTED]), expiresAt });
-  }
-
-  /** Whether this transaction has used a single-use token, and so needs a majority. */
-  get usesToken() {
-    return this.#usedTokens.length > 0;
-  }
-
-  /** Writes the receipts. If a token already has one, it only removes that token's row, commits the turn, and returns false. */
-  #writeReceipts() {
-    for (const { key, inserted, expiresAt } of this.#usedTokens) {
-      const remember = Math.min(Math.max(expiresAt - Date.now(), 0) + RECEIPT_MARGIN, MAX_RECEIPT_AGE);
-      // A new token can have the id of an earlier one.
-      if (turn.once(`${key}:${inserted}`, { remember })) continue;
-      turn.rollback();
-      map(key).clear();
-      turn.commit();
-      return false;
-    }
-    return true;
-  }
-
   /** @param {Table} table @param {Row} old @returns {Change} */
   #changeOf(table, old) {
     return this.#changes.get(table)?.get(String(old.id)) ?? { base: old, row: old, written: new Set() };
@@ -223,8 +192,7 @@ export class Transaction {
       return [...removed, ...earlier].map((id) => map(table.keyPrefix + id));
     });
     try {
-      if (!this.#writeReceipts()) return false;
-      for (const [table, changes] of this.#changes) for (const [id, change] of changes) write(map(table.keyPrefix + id), change);
+      for (const [table, changes] of this.#changes) for (const [id, change] of changes) write(table, id, change);
       for (const fields of garbage) if (turn.usage() < FULL) fields.clear();
     } catch (error) {
       turn.rollback();
@@ -236,12 +204,15 @@ export class Transaction {
   }
 }
 
-/** @type {(fields: ReturnType<typeof map>, change: Change) => void} */
-function write(fields, { row, written }) {
+/** @type {(table: Table, id: string, change: Change) => void} */
+function write(table, id, { row, written }) {
+  const fields = map(table.keyPrefix + id);
   if (row === null) return fields.remove(INSERTED);
   const isInsert = written.has(INSERTED);
   // An earlier row with this id can have left fields.
   if (isInsert) fields.clear();
+  // An update also marks a row of an earlier SDK.
+  if (!table.isRestorable) fields.set(NO_RESTORE, '1');
   for (const name of written) {
     if (name === 'id') continue;
     if (row[name] !== null) fields.set(name, String(row[name]));

@@ -24,7 +24,6 @@ async function follow(guide, text, edit = (script) => script) {
   return (await promisify(execFile)('sh', ['-ec', edit(script)], { cwd: home, env })).stdout;
 }
 
-const endSessions = () => follow('login', 'for prefix in');
 const checks = () => follow('login', '--checks');
 const failedChecks = () => checks().then(() => assert.fail('the checks passed'), (error) => error.stdout + error.stderr);
 
@@ -94,17 +93,18 @@ test('the checks pass for a user without a password, and a deletion removes the 
   assert.doesNotMatch(await numax('export', 'auth:', ...DATA), new RegExp(`${id}|ada@`));
 }));
 
-test('after an undo, a used link stays used, and the procedure ends the rest', withLogs(async () => {
-  const cookie = await open(await linkFor('bob@example.com'));
-  const [used, unused] = [await linkFor('bob@example.com'), await linkFor('bob@example.com')];
+test('an undo revives no session and no used link, and ends no other', withLogs(async () => {
+  const ended = await open(await linkFor('bob@example.com'));
+  const kept = await open(await linkFor('bob@example.com'));
+  const used = await linkFor('bob@example.com');
+  const unused = await linkFor('bob@example.com');
   const from = await now();
   assert.ok(await open(used));
-  await post('/sign-out', {}, cookie);
+  await post('/sign-out', {}, ended);
   await numax('undo', '--from', from, '--prefix', 'auth:', '--yes', ...DATA);
-  assert.equal(await open(used), undefined);
-  assert.ok(await userOf(cookie));
-  await endSessions();
-  assert.deepEqual([await userOf(cookie), await open(unused)], [undefined, undefined]);
+  assert.deepEqual([await userOf(ended), await open(used)], [undefined, undefined]);
+  assert.ok(await userOf(kept));
+  assert.ok(await open(unused));
   await checks();
 }));
 
@@ -118,7 +118,6 @@ test('after an import, the procedure leaves an address one user', withLogs(async
   const again = { ...person, password: 'the new password' };
   assert.equal((await post('/sign-up/email', again)).status, 200);
   await numax('import', 'old.jsonl', ...DATA);
-  await endSessions();
   assert.equal(await userOf(cookie), undefined);
   assert.match(await failedChecks(), new RegExp(`shared_address.*${id}`, 's'));
   await follow('login', 'auth:user:ID', (script) => script.replace('ID', id));
@@ -128,7 +127,7 @@ test('after an import, the procedure leaves an address one user', withLogs(async
   assert.deepEqual([(await post('/sign-in/email', person)).status, (await post('/sign-in/email', again)).status], [401, 200]);
 }));
 
-test('after a restore, the procedure ends the session and the link that came back', withLogs(async () => {
+test('a restore revives no session and no used link', withLogs(async () => {
   const cookie = await open(await linkFor('dan@example.com'));
   const link = await linkFor('dan@example.com');
   await numax('snapshot', 'create', ...DATA);
@@ -137,8 +136,7 @@ test('after a restore, the procedure ends the session and the link that came bac
   await node.kill();
   await numax('snapshot', 'restore', 'latest', ...DATA);
   await node.start();
-  await eventually(async () => assert.ok(await userOf(cookie)));
-  await endSessions();
+  await eventually(async () => assert.equal((await fetch(`${origin}/api/auth/ok`)).status, 200));
   assert.deepEqual([await userOf(cookie), await open(link)], [undefined, undefined]);
   await checks();
 }));

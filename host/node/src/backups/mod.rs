@@ -1,5 +1,6 @@
 //! Snapshots and the log archive of a running node, and what commands do to a stopped datastore.
 
+pub(crate) mod after_restore;
 pub(crate) mod archiver;
 pub(crate) mod configured;
 pub(crate) mod facts;

@@ -191,6 +191,6 @@ fn compare(
             &numax_blobs::stat(draft, key)?.map(|file| (file.hash, file.content_type)),
             &file_hash.zip(piece.as_ref().map(|piece| piece.header.content_type.clone())),
         ),
-        NewValue::Expired => Stored { is_empty: false, is_equal: true },
+        NewValue::Expired | NewValue::Skipped => Stored { is_empty: false, is_equal: true },
     })
 }

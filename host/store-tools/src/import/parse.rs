@@ -46,6 +46,8 @@ pub(super) enum NewValue {
     File(Option<FilePiece>),
     /// An expiring value or a claim that is past its deadline. The key stays as it is.
     Expired,
+    /// A map that an import must not bring back. The key stays as it is.
+    Skipped,
 }
 
 pub(super) fn write(KeyWrite { family, key, value, update, escaped }: &KeyWrite) -> Result<Target, String> {

@@ -12,13 +12,15 @@ use super::files::{OpenFile, OpenFiles};
 use super::lines::{self, Line};
 use super::parse::{self, NewValue, Target};
 use super::writer::Writer;
-use super::{ONE_WRITER, is_replicated};
+use super::{NO_RESTORE, ONE_WRITER, is_replicated};
 use crate::value::has_backslash;
 
 const AMBIGUOUS: &str = "the line is ambiguous, because its backslashes may be escapes; pass --escaped for an export of \
                          numax 0.2.2 or earlier, or --plain-strings to store the strings as they are";
 
 const EXPIRED: &str = "`expires_ms` is in the past, so the line is skipped";
+
+const MARKED: &str = "the map has the field `__nx/no-restore`, as a session does, so the line is skipped";
 
 /// The lines of one request of an import.
 pub struct Import {
@@ -79,7 +81,7 @@ impl Import {
             for (line, target) in targets {
                 match target.value {
                     NewValue::Claim(claim) => ballots.push(Ballot { line, key: target.key, claim }),
-                    NewValue::Expired => result.keys -= 1,
+                    NewValue::Expired | NewValue::Skipped => result.keys -= 1,
                     _ => writer
                         .write(target)
                         .map_err(at(line))?
@@ -119,9 +121,13 @@ fn check(
     for Line { number, write } in lines {
         let checked = write.map_err(Problem::invalid).and_then(|mut write| {
             write.escaped = Some(is_escaped(&write, options)?);
-            let target = checker.check(&write)?;
+            let mut target = checker.check(&write)?;
             if matches!(target.value, NewValue::Expired) {
                 result.warn(number, EXPIRED);
+            }
+            if matches!(&target.value, NewValue::Map(fields) if fields.contains_key(NO_RESTORE.as_bytes())) {
+                result.warn(number, MARKED);
+                target.value = NewValue::Skipped;
             }
             Ok((write.family, target))
         });

@@ -22,7 +22,7 @@ use super::parse::{MAX_TEXT, NewValue, Target};
 const OPERATOR: WriterId = WriterId::MAX;
 
 /// Entries that are read at once.
-const PAGE: usize = 1000;
+pub(super) const PAGE: usize = 1000;
 
 /// A batch with this many steps or bytes is committed before the next key. That leaves room for a whole collection,
 /// so readers do not see it between the removal of its old entries and the insertion of its new ones.
@@ -106,6 +106,7 @@ impl<'a> Writer<'a> {
             NewValue::File(piece) => self.write_file(key, piece),
             NewValue::Claim(_) => Err(Problem::invalid("a claim needs a vote; write it with `numax import`")),
             NewValue::Expired => Err(Problem::invalid("`expires_ms` is in the past; give Unix milliseconds")),
+            NewValue::Skipped => Ok(()),
         }?;
         Ok(warning)
     }
@@ -271,7 +272,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn commit(&mut self) -> Result<(), Problem> {
+    pub(super) fn commit(&mut self) -> Result<(), Problem> {
         let ticket =
             Handle::current().block_on(self.replica.commit(self.draft.take())).map_err(
                 |error| match error {

@@ -19,6 +19,7 @@ mod keys;
 mod locks;
 mod members;
 mod modules;
+mod no_restore;
 mod policy_checks;
 mod readiness;
 mod recovery;

@@ -104,7 +104,7 @@ impl RestoreTarget {
 
 impl Adoption {
     /// Writes the facts into the datastore of `node`, whose rows are about to be replaced by these batches. The datastore keeps the
-    /// revocations and members that it has. Its jobs are paused.
+    /// revocations and members that it has. Its jobs are paused, and its node will end the restored sessions.
     ///
     /// # Errors
     /// A file cannot be written, or the datastore has another name.
@@ -132,6 +132,7 @@ impl Adoption {
             restores: restores.split_off(restores.len().saturating_sub(MAX_RESTORES)),
         };
         numax_jobs_driver::pause_after_restore(datastore).map_err(|it| failed(it.to_string()))?;
+        crate::backups::after_restore::request_cleanup(datastore).map_err(|it| failed(it.to_string()))?;
         restored.write(datastore).map_err(|it| failed(it.to_string()))
     }
 
