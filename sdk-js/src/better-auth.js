@@ -1,7 +1,7 @@
 // Better Auth on numax. The documentation is in better-auth.d.ts. No other file of the SDK imports this one.
 
 import { AsyncLocalStorage } from '#async-hooks';
-import { createAuthMiddleware, isAPIError } from 'better-auth/api';
+import { createAuthMiddleware, isAPIError, setShouldSkipSessionRefresh } from 'better-auth/api';
 import { betterAuth as createAuth } from 'better-auth/minimal';
 import { createAdapter, tablesFor } from './better-auth/adapter.js';
 import { allowPlainHttp, dependsOnRequest } from './better-auth/cookies.js';
@@ -47,6 +47,9 @@ const readEveryTable = createAuthMiddleware(async ({ context }) => {
   for (const model of Object.keys(context.tables)) await context.adapter.findMany({ model, limit: 1 });
 });
 
+/** A node with too few peers for its `copies` would respond with 504 to a read that extends the session. */
+const skipRefresh = createAuthMiddleware(async () => void (await setShouldSkipSessionRefresh(true)));
+
 /** @type {(violation: UniqueViolation) => Response} */
 const conflict = ({ fields }) =>
   Response.json({ code: 'ALREADY_EXISTS', message: `This value of ${fields} is already taken. Start again, or choose another.` }, { status: 409 });
@@ -62,7 +65,10 @@ const plugin = (options, background) => ({
     },
   }),
   hooks: {
-    before: [{ matcher: ({ path }) => path === '/ok', handler: readEveryTable }],
+    before: [
+      { matcher: ({ path }) => path === '/ok', handler: readEveryTable },
+      { matcher: ({ headers }) => Boolean(headers?.has('numax-read-only')), handler: skipRefresh },
+    ],
     after: [
       { matcher: ({ context }) => Boolean(context.newSession), handler: dropUnstoredSession },
       { matcher: () => background.length > 0, handler: createAuthMiddleware(async () => void (await Promise.all(background.splice(0)))) },

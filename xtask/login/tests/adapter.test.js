@@ -16,7 +16,8 @@ async function send(number, path, body, cookie = '') {
   const origin = cluster.urls[number % 3];
   const headers = { origin, cookie, 'content-type': 'application/json' };
   const response = await fetch(origin + path, { method: body ? 'POST' : 'GET', headers, body: JSON.stringify(body) });
-  return { status: response.status, text: await response.text(), cookie: response.headers.getSetCookie().map((line) => line.split(';')[0]).join('; ') };
+  const cookies = response.headers.getSetCookie().filter((line) => !line.startsWith('numax-batch='));
+  return { status: response.status, text: await response.text(), cookie: cookies.map((line) => line.split(';')[0]).join('; ') };
 }
 
 /** A 503 has no effect, and a slow machine can cause one, so this sends the request again. */

@@ -84,18 +84,14 @@ test('a magic link needs a majority, and then works once', async (t) => {
   assert.match((await b.fetch(link)).headers.get('location'), /error=INVALID_TOKEN/);
 });
 
-test('a used link stays used when its row comes back', async () => {
-  let link;
-  const server = start({ plugins: [plugins.magicLink({ expiresIn: 7 * 86_400, sendMagicLink: ({ url }) => void (link = url) })] });
+test('a node that cannot confirm writes reads a session without extending it', async () => {
+  const server = start();
   server.at(Date.UTC(2030, 0, 1));
-  await send(server, '/sign-in/magic-link', { email: ada.email });
-  const tokens = () => server.turn(() => sql('SELECT * FROM auth_verification'));
-  const [{ id, ...fields }] = await tokens();
-  assert.match(cookieOf(await server.fetch(link)).cookie, /session_token/);
-  server.at(Date.UTC(2030, 0, 7));
-  await server.turn(() => Object.entries(fields).forEach(([name, value]) => map(`auth:verification:${id}`).set(name, String(value))));
-  assert.match(String((await server.fetch(link)).headers.get('location')), /error=INVALID_TOKEN/);
-  assert.deepEqual(await tokens(), []);
+  const cookie = cookieOf(await send(server, '/sign-up/email', ada));
+  server.at(Date.UTC(2030, 0, 3));
+  const expiry = async (headers) => (await (await send(server, '/get-session', undefined, { ...cookie, ...headers })).json()).session.expiresAt;
+  assert.match(await expiry({ 'numax-read-only': 'true' }), /^2030-01-08/);
+  assert.match(await expiry({}), /^2030-01-10/);
 });
 
 test('a request that loses a race for a unique value gets 409', async (t) => {

@@ -103,6 +103,11 @@ impl NetHandle {
         self.shared.cluster_id()
     }
 
+    /// The hash of the authority's public key. Unlike the cluster's id, discovery does not announce it.
+    pub fn authority_id(&self) -> [u8; 32] {
+        self.shared.config.credentials.authority_id()
+    }
+
     /// Where it listens, with the port that was taken.
     pub fn local_addr(&self) -> Option<SocketAddr> {
         self.shared.transport.local_addr()

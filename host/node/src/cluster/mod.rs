@@ -83,6 +83,7 @@ impl ClusterHandle {
         let began_empty = open.replica.vector().is_empty();
         let (net, events) = crate::network::start(settings, membership.addresses(&config)).await?;
         refuse_writes_if_revoked(&open.replica, net.own_revocation());
+        bus.set_cluster_secret(net.authority_id());
         let (votes, claims_end) = Network::pair();
         claims.start(Some(claims_end)).await?;
         let cluster_id = net.cluster_id();

@@ -136,6 +136,19 @@ impl Copies {
         self.config.get().is_none_or(|config| config.refuse)
     }
 
+    /// How many copies a write would get now.
+    pub(crate) fn expected(&self, wanted: CopyCount) -> usize {
+        match wanted {
+            CopyCount::Auto => self.available_auto().min(wanted.enough()),
+            CopyCount::Nodes(nodes) => self.available().min(nodes),
+        }
+    }
+
+    /// Whether a write would fail now, for want of copies.
+    pub(crate) fn would_refuse(&self, wanted: CopyCount) -> bool {
+        matches!(wanted, CopyCount::Nodes(nodes) if nodes > self.available()) && self.refuses()
+    }
+
     /// Checks that a write may begin.
     ///
     /// # Errors

@@ -10,7 +10,7 @@
 //! The further facts are those of jobs. They get the room that is left, and older nodes ignore them.
 //!
 //! A node draws its salt when it starts. Without that anybody could find a name with a neighbour's four bytes, and win its timers on
-//! nodes that do not run it.
+//! nodes that do not run it. From 0.2.3 on, the salt ends with a fixed tag, by which members recognise older nodes.
 
 use super::Bus;
 use super::peer::{PeerState, PeerView};
@@ -29,6 +29,9 @@ type Mark = [u8; 4];
 
 type Salt = [u8; 8];
 
+/// The end of the salt of a node that encrypts the names of batches.
+const SALT_TAG: [u8; 2] = *b"n3";
+
 fn mark(salt: &Salt, module: &str) -> Mark {
     let [a, b, c, d, ..] =
         *blake3::Hasher::new().update(salt).update(module.as_bytes()).finalize().as_bytes();
@@ -45,7 +48,9 @@ pub(super) struct Candidates {
 
 impl Default for Candidates {
     fn default() -> Self {
-        Self { salt: rand::random(), modules: Vec::new(), further: Bytes::new() }
+        let mut salt: Salt = rand::random();
+        [salt[6], salt[7]] = SALT_TAG;
+        Self { salt, modules: Vec::new(), further: Bytes::new() }
     }
 }
 
@@ -71,6 +76,11 @@ impl Bus {
 }
 
 impl PeerView {
+    /// Whether the member encrypts the names of batches, and can read such names.
+    pub(super) fn encrypts_names(&self) -> bool {
+        self.facts.first_chunk().is_some_and(|salt: &Salt| salt.ends_with(&SALT_TAG))
+    }
+
     /// What the member has passed to [`Bus::extend_facts`]. It is empty for an older node.
     pub fn further_facts(&self) -> &[u8] {
         let Some([count, rest @ ..]) = self.facts.get(size_of::<Salt>()..) else { return &[] };

@@ -3,6 +3,7 @@
 //! The node fills it from its cluster and empties it there. A node that is alone does neither, and its modules still hear
 //! each other.
 
+mod batch_names;
 mod copies;
 mod election;
 mod flow;
@@ -79,6 +80,7 @@ struct Shared {
     backed_up: Mutex<BTreeSet<u64>>,
     flow: Arc<Flow>,
     copies: Copies,
+    name_key: batch_names::NameKey,
     traced: TracedWrites,
 }
 

@@ -45,6 +45,10 @@ impl CopyGate {
         outcome
     }
 
+    pub(super) fn expected(&self) -> usize {
+        self.bus.copies().expected(self.wanted)
+    }
+
     pub(super) fn failure(&self) -> Option<TooFewCopies> {
         self.last.lock().and_then(|(_, outcome)| outcome.err())
     }

@@ -111,6 +111,11 @@ impl Gate {
         }
     }
 
+    /// What [`confirm`](Self::confirm) would return for a write that the instance made now.
+    pub(crate) fn expected_copies(&self) -> Option<usize> {
+        self.copies.as_ref().map(|copies| copies.expected())
+    }
+
     /// Why the last wait for copies failed, if it did.
     pub(crate) fn unconfirmed(&self) -> Option<TooFewCopies> {
         self.copies.as_ref()?.failure()

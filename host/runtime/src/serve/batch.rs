@@ -3,8 +3,12 @@
 //! An answer names the last batch that its guest wrote before it, in a header and a cookie. A request that names a batch
 //! waits until this node has it. One name is enough, because batches are applied in causal order. The wait is short and takes
 //! no instance, so a forged name costs little but its connection.
+//!
+//! Whether a request has written can be a secret, such as whether an address is registered. So names are encrypted, and the response to
+//! a method that may write has one even if nothing was written.
 
 use crate::backend::Backend;
+use crate::bus::Bus;
 use bytes::Bytes;
 use http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_EXPOSE_HEADERS,
@@ -12,9 +16,8 @@ use http::header::{
 };
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
-use numax_crdt::{Dot, Origin};
+use numax_crdt::Dot;
 use numax_http::headers::list;
-use std::fmt::Write as _;
 use std::time::Duration;
 
 /// Of the header and of the cookie.
@@ -30,17 +33,18 @@ const PATIENCE: Duration = Duration::from_secs(1);
 /// The longest pause between two looks. To be told instead would wake every waiting request at every commit.
 const PAUSE: Duration = Duration::from_millis(32);
 
-/// Names a batch in an answer. After a minute it is on every node that can be reached.
-pub(super) fn name(headers: &mut HeaderMap, Dot { origin, seq }: Dot) {
-    // Every write comes here, so both headers share one buffer, and the node's id is not formatted byte by byte.
-    let mut cookie = String::with_capacity(160);
-    cookie.extend([NAME, "="]);
-    let digits = origin.node.0.into_iter().flat_map(|byte| [byte >> 4, byte & 15]);
-    cookie.extend(digits.filter_map(|digit| char::from_digit(digit.into(), 16)));
-    let _ = write!(cookie, ".{:x}.{seq}", origin.start);
-    let name = NAME.len() + 1..cookie.len();
-    cookie.extend(["; Max-Age=60", ATTRIBUTES]);
-    let cookie = Bytes::from(cookie);
+/// An extension of a request: the batch that it has named, which this node has. A response that writes nothing names it again,
+/// because its name replaces the client's.
+#[derive(Clone, Copy)]
+pub(super) struct Seen(pub(super) Dot);
+
+/// Names a batch, or none, in a response. After a minute a batch is on every node that can be reached.
+pub(super) fn name(headers: &mut HeaderMap, bus: &Bus, batch: Option<Dot>) {
+    let Some(name) = bus.batch_name(batch) else { return };
+    // Every write comes here, so both headers share one buffer.
+    let cookie = Bytes::from([NAME, "=", &name, "; Max-Age=60", ATTRIBUTES].concat());
+    let start = NAME.len() + 1;
+    let name = start..start + name.len();
     let values = [cookie.slice(name), cookie].map(HeaderValue::from_maybe_shared);
     if let [Ok(name), Ok(cookie)] = values {
         headers.append(SET_COOKIE, cookie);
@@ -85,16 +89,13 @@ pub(super) fn forget(headers: &mut HeaderMap) {
 }
 
 /// The batch that a request names, if it does.
-pub(super) fn named(headers: &HeaderMap) -> Option<Dot> {
+pub(super) fn named(headers: &HeaderMap, bus: &Bus) -> Option<Dot> {
     let name = headers.get(&HEADER).map(HeaderValue::as_bytes).or_else(|| {
         let mut cookies =
             headers.get_all(COOKIE).iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
         cookies.find_map(|cookie| cookie.trim_ascii().strip_prefix(NAME.as_bytes())?.strip_prefix(b"="))
     })?;
-    let (node, rest) = str::from_utf8(name).ok()?.split_once('.')?;
-    let (start, seq) = rest.split_once('.')?;
-    let origin = Origin { node: node.parse().ok()?, start: u64::from_str_radix(start, 16).ok()? };
-    Some(Dot { origin, seq: seq.parse().ok()? })
+    bus.named_batch(str::from_utf8(name).ok()?)
 }
 
 /// Waits until this node has a batch. False if it does not come in time.
@@ -116,21 +117,23 @@ pub(super) async fn arrives(backend: &dyn Backend, batch: Dot) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use numax_crdt::NodeId;
+    use numax_crdt::{NodeId, Origin};
 
     #[test]
     fn the_header_and_the_cookie_name_the_batch() {
-        let node = NodeId(std::array::from_fn(|at| u8::try_from(at * 7).unwrap()));
-        let (batch, mut headers) = (Dot { origin: Origin { node, start: 0xab }, seq: 12 }, HeaderMap::new());
-        name(&mut headers, batch);
-        let cookie = format!("numax-batch={node}.ab.12; Max-Age=60; Path=/; HttpOnly; SameSite=Lax");
-        assert_eq!([&headers[NAME], &headers[SET_COOKIE]], [&format!("{node}.ab.12"), &cookie]);
-        assert_eq!(named(&headers), Some(batch));
+        let bus = Bus::default();
+        let batch = Dot { origin: Origin { node: NodeId([1; 32]), start: 0xab }, seq: 12 };
+        let mut headers = HeaderMap::new();
+        name(&mut headers, &bus, Some(batch));
+        let value = headers[NAME].to_str().unwrap();
+        let cookie = format!("numax-batch={value}; Max-Age=60; Path=/; HttpOnly; SameSite=Lax");
+        assert_eq!(headers[SET_COOKIE], cookie);
+        assert_eq!(named(&headers, &bus), Some(batch));
     }
 
     #[tokio::test]
     async fn a_request_does_not_wait_long_for_a_node_that_catches_up() {
-        struct CatchingUp(crate::bus::Bus);
+        struct CatchingUp(Bus);
 
         #[async_trait::async_trait]
         impl Backend for CatchingUp {
@@ -142,15 +145,13 @@ mod tests {
                 std::future::pending().await
             }
 
-            fn bus(&self) -> &crate::bus::Bus {
+            fn bus(&self) -> &Bus {
                 &self.0
             }
         }
 
-        let (node, batch) = (
-            CatchingUp(crate::bus::Bus::default()),
-            Dot { origin: Origin { node: NodeId([1; 32]), start: 1 }, seq: 1 },
-        );
+        let (node, batch) =
+            (CatchingUp(Bus::default()), Dot { origin: Origin { node: NodeId([1; 32]), start: 1 }, seq: 1 });
         assert_eq!(tokio::time::timeout(10 * PATIENCE, arrives(&node, batch)).await, Ok(false));
     }
 }

@@ -13,7 +13,7 @@ use super::reply::{EVENTS, for_event_source, forbidden, plain, refused};
 use super::router::climbs;
 use super::routes::Routes;
 use http::header::{ACCEPT, CONTENT_TYPE};
-use http::{HeaderValue, Method, Request, Response, StatusCode};
+use http::{HeaderName, HeaderValue, Method, Request, Response, StatusCode};
 use http_body::Body;
 use http_body_util::BodyExt;
 use numax_crdt::CopyCount;
@@ -25,6 +25,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::time::timeout_at;
 use wasmtime_wasi_http::{Error, WasiBody};
+
+/// The request header that tells a guest that a write would get 504, so that it can skip an optional one.
+static READ_ONLY: HeaderName = HeaderName::from_static("numax-read-only");
 
 /// Serves all modules on one worker thread.
 pub(super) struct ModuleHandler {
@@ -115,7 +118,7 @@ impl ModuleHandler {
         if let Err(error) = self.admission.admit(grant, exchange).await {
             return FailureLog { grant, target: request.uri() }.respond(&error, self.config.show_errors);
         }
-        let (head, body) = request.into_parts();
+        let (mut head, body) = request.into_parts();
         if live::is_hocuspocus(pool, &head) {
             let (request, worker) = (Box::new(head), &self.live_worker);
             return self.live.hold_hocuspocus(Candidate { request, client, exchange, pool, worker });
@@ -128,17 +131,26 @@ impl ModuleHandler {
                 Err(_) => plain(StatusCode::INTERNAL_SERVER_ERROR, "the file cannot be read"),
             };
         }
+        let bus = pool.runtime.backend().bus();
+        let wanted = bus.copies().wanted(grant.policy());
         if !head.method.is_safe()
-            && let copies = pool.runtime.backend().bus().copies()
-            && let wanted @ CopyCount::Nodes(2..) = copies.wanted(grant.policy())
-            && let Err(error) = Box::pin(copies.admit(wanted)).await
+            && matches!(wanted, CopyCount::Nodes(2..))
+            && let Err(error) = Box::pin(bus.copies().admit(wanted)).await
         {
             return FailureLog { grant, target: &head.uri }.respond(&error.into(), self.config.show_errors);
         }
-        let is_batch_missing = match batch::named(&head.headers).filter(|_| grant.policy().reaches_data()) {
-            Some(named) => !batch::arrives(&**pool.runtime.backend(), named).await,
-            None => false,
-        };
+        head.headers.remove(&READ_ONLY);
+        if bus.copies().would_refuse(wanted) {
+            // This fails if the client has filled the header map.
+            let _ = head.headers.try_insert(&READ_ONLY, HeaderValue::from_static("true"));
+        }
+        let mut is_batch_missing = false;
+        if let Some(named) = batch::named(&head.headers, bus).filter(|_| grant.policy().reaches_data()) {
+            is_batch_missing = !batch::arrives(&**pool.runtime.backend(), named).await;
+            if !is_batch_missing && !head.method.is_safe() {
+                head.extensions.insert(batch::Seen(named));
+            }
+        }
         let is_batch_preflight = batch::is_preflight(&head);
         exchange.set_activity(Activity::Application);
         let saved =

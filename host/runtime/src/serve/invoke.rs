@@ -15,7 +15,7 @@ use http::header::CONTENT_LENGTH;
 use http::{Method, Request, Response, StatusCode, Uri};
 use http_body::Body;
 use http_body_util::{BodyExt, StreamBody};
-use numax_crdt::Kind;
+use numax_crdt::{Dot, Kind};
 use numax_http::Client;
 use numax_http::headers::{allows_body, single_content_length};
 use std::future::poll_fn;
@@ -33,6 +33,15 @@ const COPIES: &str = "numax-copies";
 
 /// The call of a guest, from its wait for an instance until it returns.
 type Call = Pin<Box<dyn Future<Output = Result<(), RunError>> + Send>>;
+
+/// What a response depends on in its request.
+#[derive(Clone, Copy)]
+struct Asked {
+    is_head: bool,
+    /// Whether the method and the policy allow writes. The response must then not show whether there were any.
+    may_write: bool,
+    seen: Option<Dot>,
+}
 
 /// Invokes guests on one worker thread.
 #[derive(Clone)]
@@ -96,7 +105,12 @@ impl Invoker {
         mut request: Request<WasiBody>,
         client: Client,
     ) -> Response<WasiBody> {
-        let (target, is_head) = (request.uri().clone(), request.method() == Method::HEAD);
+        let target = request.uri().clone();
+        let asked = Asked {
+            is_head: request.method() == Method::HEAD,
+            may_write: !request.method().is_safe() && pool.module.grant().policy().writes_replicated(),
+            seen: request.extensions().get::<batch::Seen>().map(|seen| seen.0),
+        };
         let failures = FailureLog { grant: pool.module.grant(), target: &target };
         let fail = |error| failures.respond(&error, self.config.show_errors);
         if pool.withdrawn.is_cancelled() {
@@ -124,7 +138,7 @@ impl Invoker {
             failures.log(error);
         }
         let running = call.map(|call| self.detach(pool.clone(), call, target.clone(), first_claim.clone()));
-        self.release(pool, head, running, is_head, &failures).await.unwrap_or_else(fail)
+        self.release(pool, head, running, asked, &failures).await.unwrap_or_else(fail)
     }
 
     /// Polls a call until it has set its response, returned or timed out. The result is None if it still runs.
@@ -202,7 +216,7 @@ impl Invoker {
         pool: &InstancePool,
         Head { tag, written, gate, stderr, download, response }: Head,
         mut running: Option<Running>,
-        is_head: bool,
+        Asked { is_head, may_write, seen }: Asked,
         failures: &FailureLog<'_>,
     ) -> Result<Response<WasiBody>, RunError> {
         if !gate.wait(tag).await {
@@ -253,10 +267,10 @@ impl Invoker {
         if has_body && length == Some(0) {
             wait_for_empty_body(response.body_mut(), &gate, self.config.timeout).await?;
         }
-        if let Some(written) = written {
-            batch::name(response.headers_mut(), written);
+        if written.is_some() || may_write {
+            batch::name(response.headers_mut(), pool.runtime.backend().bus(), written.or(seen));
         }
-        if let Some(copies) = copies {
+        if let Some(copies) = copies.or_else(|| gate.expected_copies().filter(|_| may_write)) {
             // This fails if the guest has filled the header map.
             let _ = response.headers_mut().try_insert(COPIES, copies.into());
         }

@@ -586,11 +586,19 @@ async fn a_500_has_the_id_under_which_the_log_has_the_stack() {
 #[tokio::test]
 async fn a_request_that_names_a_batch_sees_it_or_is_told_that_it_has_not_come() {
     let (mut here, there) = (Node::new(), Node::elsewhere());
+    for node in [&here, &there] {
+        node.bus.set_cluster_secret([7; 32]);
+    }
     let (first, next) = (web(&here, "http-here").await, web(&there, "http-there").await);
     for visits in 1..=2 {
         let head = get(first.addr(), "/visit").await.head;
         let named = match visits {
-            1 => format!("numax-batch: {}\r\n", head.header("numax-batch").unwrap()),
+            1 => {
+                // A request that writes nothing passes the batch on.
+                let named = format!("numax-batch: {}\r\n", head.header("numax-batch").unwrap());
+                let head = ask(first.addr(), "POST", "/visits", &named).await.head;
+                format!("numax-batch: {}\r\n", head.header("numax-batch").unwrap())
+            }
             _ => {
                 format!("cookie: a=ä; {}\r\n", head.header("set-cookie").unwrap().split(';').next().unwrap())
             }

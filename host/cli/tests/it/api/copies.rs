@@ -91,6 +91,25 @@ fn by_default_a_write_has_two_copies_while_a_peer_is_available() {
 }
 
 #[test]
+fn the_headers_do_not_show_whether_a_post_has_written() {
+    let site = site("");
+    let a = site.serve("a", "--config app.toml --listen 127.0.0.1:0");
+    let own_headers = |path| -> Vec<String> {
+        let head = post(&a, path).expect(200, "").head;
+        let name = head.lines().find_map(|line| line.strip_prefix("numax-batch: ")).unwrap();
+        assert!(!name.contains('.'), "{name}");
+        let own = head.lines().filter(|line| line.contains("numax-"));
+        own.map(|line| line.replace(name, &name.len().to_string())).collect()
+    };
+    assert_eq!(own_headers("/visits"), own_headers("/visit"));
+    let _b = site.serve("b", &format!("--peer {}", a.listener("cluster")));
+    until("both have two copies", || {
+        let written = own_headers("/visit");
+        written.contains(&"numax-copies: 2".to_owned()) && own_headers("/visits") == written
+    });
+}
+
+#[test]
 fn a_module_can_ask_for_auto_copies_on_a_node_with_a_number() {
     let site = site("[storage]\ncopies = 'auto'\n");
     let a = site.serve("a", "--config app.toml --listen 127.0.0.1:0 --copies 2");
