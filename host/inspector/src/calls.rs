@@ -1,4 +1,4 @@
-//! Requests to linked peers and their replies. Both are JSON, inside optional messages that older nodes skip.
+//! Requests to linked peers and their replies. Both are JSON, inside optional messages.
 
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -23,6 +23,8 @@ const QUEUE: usize = 64;
 pub(crate) enum Request {
     /// Returns the peer's report on itself.
     Report,
+    /// Returns the peer's version of numax. Unlike a report, it does not make the peer measure its lag.
+    Version,
     /// One step of the comparison with this number.
     Compare(u64, Step),
     /// Ends that comparison.
@@ -73,7 +75,7 @@ impl Calls {
         }
         self.send(peer, Message::Inspect { id, body: json!(request).to_string().into() }).await;
         let reply = tokio::time::timeout(timeout, reply).await;
-        let reply = reply.map_err(|_| "it did not reply; it may run an older numax")?;
+        let reply = reply.map_err(|_| "it did not reply")?;
         let body = reply.map_err(|_| "it has no link with this node")?;
         serde_json::from_slice(&body).map_err(|error| format!("its reply is not valid: {error}"))?
     }

@@ -18,6 +18,7 @@ mod known_nodes;
 mod members;
 mod names;
 mod pair;
+mod peer_version;
 mod report;
 mod retirement;
 mod sessions;
@@ -34,6 +35,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
 use numax_crdt::NodeId;
+use numax_introspect::Build;
 use numax_introspect::format::now_ms;
 use numax_introspect::meters::ClusterMeters;
 use numax_introspect::views::{Comparison, Convergence, ModuleVersion, NotCompared};
@@ -340,6 +342,7 @@ impl Inspector {
                 self.state.lock().reported = Some(Instant::now());
                 Ok(json!(self.own_report()))
             }
+            Request::Version => Ok(json!(Build::current().version)),
             Request::Compare(number, step) => {
                 let session = self.state.lock().sessions.open(peer, number)?;
                 session.run(&self.node.replica, step).await

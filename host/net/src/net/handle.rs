@@ -137,6 +137,13 @@ impl NetHandle {
         }
     }
 
+    /// Ends a link, and refuses further connections of the peer's process. The peer may connect again after a restart.
+    pub fn refuse_process(&self, link: u64, reason: &str) {
+        if let Some(link) = self.shared.link(link) {
+            self.shared.refuse_process(&link, reason);
+        }
+    }
+
     /// Follows a source of addresses from now on: see [`super::NetEvent::Contacts`].
     pub fn discover(&self, source: Box<dyn PeerDiscovery>) {
         self.shared.spawn(upkeep::follow(Arc::clone(&self.shared), source));

@@ -63,6 +63,8 @@ struct Table {
     dialing: BTreeSet<NodeId>,
     /// Processes whose link gave way to one of another process of the same node. Who was restarted does not come back.
     gave_way: BTreeMap<NodeId, u64>,
+    /// The process of each node that may not connect again, with the reason.
+    refused: BTreeMap<NodeId, (u64, String)>,
 }
 
 /// A link that is in the table and has no task yet.
@@ -193,6 +195,9 @@ impl Shared {
         if self.stopping.is_cancelled() {
             return refuse(CloseCode::SHUTDOWN, "shutting down");
         }
+        if let Some((_, reason)) = table.refused.get(&peer).filter(|(refused, _)| *refused == instance) {
+            return refuse(CloseCode::PROTOCOL, reason);
+        }
         let old = table.by_peer.get(&peer).cloned();
         let window = self.config.timing.handshake * 2;
         if judge(old.as_ref().map(|old| &old.facts), &facts, window) == Verdict::Refuse {
@@ -213,6 +218,12 @@ impl Shared {
             old.replace(why);
         }
         Some(Registered { link: new, outgoing, before: old.map(|old| old.done.clone()) })
+    }
+
+    /// See [`NetHandle::refuse_process`](super::NetHandle::refuse_process).
+    pub(super) fn refuse_process(&self, link: &Link, reason: &str) {
+        self.table.lock().refused.insert(link.peer, (link.facts.instance, reason.to_owned()));
+        link.end(Closed::here(CloseCode::PROTOCOL, reason));
     }
 
     /// Forgets a link that has ended.

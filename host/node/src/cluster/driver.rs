@@ -489,6 +489,7 @@ impl Driver {
                 self.inspector.introduce(hello.node);
                 self.claims.peers.send_replace(self.members.linked_peers());
                 self.meters.peer(hello.node).connects += 1;
+                self.inspector.check_version(link.0, hello.node, hello.name);
             }
             Effect::Deliver { node, module, topic, payload } => {
                 self.bus.deliver(&Published { node, module, topic, payload })

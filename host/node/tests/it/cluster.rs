@@ -7,6 +7,8 @@ use numax_net::ca::{self, IssueOptions};
 use numax_net::{Credentials, Net, NetConfig, NetEvent, TlsFiles};
 use numax_node::NodeError;
 use numax_runtime::Backend;
+use numax_wire::{Hello, Message, SUPPORTED};
+use serde_json::json;
 
 use super::world::{Running, World};
 
@@ -141,6 +143,50 @@ async fn a_garbage_frame_ends_only_its_link() {
     net.shutdown().await;
     a.stop().await;
     b.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_before_the_previous_release_is_refused_until_it_restarts() {
+    let world = World::new();
+    let a = world.node("a", &[]).await;
+    let address = a.address().parse().unwrap();
+    let old = world.path("old");
+    ca::issue(&world.path("ca"), &old, &IssueOptions::default(), None).unwrap();
+    let start = || Net::start(NetConfig::new(Credentials::from_files(&old, &TlsFiles::default()).unwrap()));
+    let (net, mut events) = start().unwrap();
+    let send = |link, message: Message| {
+        // The link may have ended.
+        let _ = net.send(link, message.class() as u8, numax_wire::encode(&message));
+    };
+    net.dial(&address).await.unwrap();
+    let reason = loop {
+        match events.recv().await.unwrap() {
+            NetEvent::LinkUp { link, .. } => {
+                let name = "old".to_owned();
+                let hello =
+                    Hello { protocol: SUPPORTED, cluster_id: net.cluster_id(), node: net.node_id(), name };
+                send(link, Message::Hello(hello));
+            }
+            NetEvent::Frame { link, bytes, .. } => {
+                let Ok(Message::Inspect { id, body }) = numax_wire::decode(bytes) else { continue };
+                let reply = match &body[..] {
+                    br#""report""# => json!({ "Ok": { "version": "0.2.1" } }),
+                    _ => json!({ "Err": "its numax does not know this request" }),
+                };
+                send(link, Message::Inspected { id, body: reply.to_string().into() });
+            }
+            NetEvent::LinkDown { reason, .. } => break reason.to_string(),
+            _ => {}
+        }
+    };
+    assert!(reason.contains("numax 0.2.1 is too old"), "{reason}");
+    assert_eq!(net.dial(&address).await, None);
+    net.shutdown().await;
+
+    let (restarted, _events) = start().unwrap();
+    assert!(restarted.dial(&address).await.is_some());
+    restarted.shutdown().await;
+    a.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
