@@ -40,6 +40,12 @@ impl<'a> Builder<'a> {
         }
     }
 
+    fn push_run(&mut self, client: u64, run: &Run) {
+        self.write_last();
+        self.end_run();
+        self.update.runs.insert((client, run.clock), run.clone());
+    }
+
     fn write_last(&mut self) {
         let Some(item) = self.last.take() else { return };
         let follows = |(client, run): &(u64, Run)| (*client, run.end) == (item.client, item.clock);
@@ -115,6 +121,15 @@ impl Update {
         let (mut builder, none) = (Builder { joins_values: true, ..Builder::default() }, Ranges::default());
         for ((client, _), run) in &self.runs {
             let deleted = deletes.get(client).unwrap_or(&none);
+            // Most runs of a large document have nothing to drop and little to join, and need no copy.
+            if strip == Strip::All
+                && run.bytes.len() >= RUN / 2
+                && deleted.within(run.clock, run.end).next().is_none()
+                && !garbage.overlaps(*client, run.clock, run.end)
+            {
+                builder.push_run(*client, run);
+                continue;
+            }
             for item in run.structs(*client) {
                 let mut item = item?;
                 if garbage.is_collected(&item) {
@@ -150,16 +165,6 @@ impl Update {
             }
         }
         sum
-    }
-
-    /// The same without decoding. It counts each unit as a struct of its run's average size.
-    pub(crate) fn rough_bytes_of(&self, ids: &Deletes) -> usize {
-        let of_run = |((client, _), run): (&(u64, u32), &Run)| {
-            let ranges = ids.get(client)?.within(run.clock, run.end);
-            let units: u64 = ranges.map(|(start, end)| u64::from(end - start)).sum();
-            usize::try_from((run.bytes.len() as u64 * units.min(run.count)).checked_div(run.count)?).ok()
-        };
-        self.runs.iter().filter_map(of_run).sum()
     }
 }
 

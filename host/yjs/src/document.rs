@@ -18,10 +18,6 @@ use crate::{
     update::{Update, common},
 };
 
-/// Bytes up to which a diff is rewritten without deleted content. A larger one is copied as it is stored, unless much of
-/// the document is waste.
-pub(crate) const STRIPPED_DIFF: usize = 1 << 20;
-
 /// A write to a row of [`Kind::DOC_SEGMENTS`](numax_crdt::Kind::DOC_SEGMENTS).
 #[derive(Debug)]
 pub struct RowChange {
@@ -95,7 +91,7 @@ impl RichDocument {
             }
             self.segments.retain(|id, _| index.binary_search_by_key(&id, |(id, _)| id).is_ok());
             if self.segments.len() == index.len() {
-                self.sweep_for_readers();
+                self.sweep_if_due();
                 return Ok(version);
             }
             if text::version(plain)? == version {
@@ -143,17 +139,19 @@ impl RichDocument {
         clocks
     }
 
-    /// The Yjs update that a replica with the state vector `known` lacks.
+    /// The Yjs update that a replica with the state vector `known` lacks. It has no deleted content.
     ///
     /// # Errors
     /// A segment is damaged, as for every function here.
     pub fn diff(&self, known: &Clocks) -> Result<Vec<u8>, Error> {
         let diff = Update::union(&self.updates(), known)?;
-        if diff.size() > STRIPPED_DIFF && self.waste() < self.size() / 4 {
-            return Ok(diff.encode());
-        }
         // A small edit can overwrite a large concurrent one without making a sweep due.
-        let current = (known.is_empty() && self.unswept > 0).then(|| Garbage::of(&diff)).transpose()?;
+        let is_swept = self.unswept == 0 && !self.has_written();
+        let current = match (is_swept || !diff.inserts(), known.is_empty()) {
+            (true, _) => None,
+            (false, true) => Some(Garbage::of(&diff)?),
+            (false, false) => Some(Garbage::of(&Update::union(&self.updates(), &Clocks::new())?)?),
+        };
         Ok(diff.stripped(&diff.deletes, current.as_ref().unwrap_or(&self.garbage), Strip::All)?.encode())
     }
 

@@ -51,6 +51,12 @@ impl Garbage {
         covers(&self.overwritten, item.client, item.clock, item.end)
     }
 
+    /// Whether any unit of a client from `start` to `end` is garbage.
+    pub fn overlaps(&self, client: u64, start: u32, end: u32) -> bool {
+        let mut own = [&self.collected, &self.overwritten].into_iter().filter_map(|ids| ids.get(&client));
+        own.any(|ranges| ranges.within(start, end).next().is_some())
+    }
+
     /// The number of deleted structs in the types that `deletes` names.
     pub fn tombstones_in(&self, deletes: &Deletes) -> usize {
         let ranges = deletes.iter().flat_map(|(&client, own)| {

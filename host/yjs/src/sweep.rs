@@ -8,7 +8,6 @@ use numax_crdt::text::{Clocks, Deletes};
 use crate::{
     RichDocument, Update,
     builder::{STRUCT_OVERHEAD, Strip},
-    document::STRIPPED_DIFF,
     garbage::Garbage,
     segment::Segment,
 };
@@ -48,18 +47,6 @@ impl RichDocument {
     pub(crate) fn freed_by(&self, deletes: &Deletes) -> usize {
         let named: usize = self.updates().iter().map(|update| update.bytes_of(deletes)).sum();
         named + STRUCT_OVERHEAD * self.garbage.tombstones_in(deletes)
-    }
-
-    /// Sweeps before the document is read. A large document with few deletions is served without being decoded.
-    pub(crate) fn sweep_for_readers(&mut self) {
-        let is_much_deleted = || {
-            let (updates, size) = (self.updates(), self.size());
-            let deletes = Update::deletes_of(&updates);
-            updates.iter().map(|update| update.rough_bytes_of(&deletes)).sum::<usize>() >= size / 4
-        };
-        if self.is_sweep_due() && (self.size() <= STRIPPED_DIFF || is_much_deleted()) {
-            self.sweep_if_due();
-        }
     }
 
     /// Finds the garbage, and measures the waste of each segment. Returns whether that was due.

@@ -70,7 +70,7 @@ impl Node {
             }
         }
         self.document.segments.retain(|id, _| self.rows.values().any(|(known, _)| known == id));
-        self.document.sweep_for_readers();
+        self.document.sweep_if_due();
     }
 
     fn restart(&mut self) {
@@ -227,7 +227,7 @@ fn an_editor_that_keeps_its_history_uploads_it_once() {
     let (mut node, writer, reference) = (Node::default(), archivist(1), editor(0));
     (0..8).for_each(|_| receive(&reference, &set_rows(&writer, 4000)));
     let history = state(&writer);
-    assert!(history.len() > crate::document::STRIPPED_DIFF);
+    assert!(history.len() > 1 << 20);
     node.apply(&history).unwrap();
     node.assert_serves(&reference);
     assert!(node.document.news(&Update::decode(&history).unwrap()).unwrap().is_empty());
@@ -250,6 +250,45 @@ fn a_stored_document_that_is_full_of_garbage_is_served_small_and_takes_edits() {
         node.apply(&replace()).unwrap();
     }
     node.assert_stores(&writer);
+}
+
+#[test]
+fn a_reader_of_a_large_document_gets_nothing_that_was_deleted() {
+    let mut node = Node::default();
+    let author = editor(2);
+    let offline = editor(1);
+    let root = author.get_or_insert_map("root");
+    let body = root.insert(&mut author.transact_mut(), "body", TextPrelim::new("secret public"));
+    let draft = root.insert(&mut author.transact_mut(), "draft", TextPrelim::new("secret"));
+    root.insert(&mut author.transact_mut(), "image", "x".repeat(2 << 20));
+    node.apply(&state(&author)).unwrap();
+    receive(&offline, &state(&author));
+    let deletions = edit(&author, |root, txn| {
+        body.remove_range(txn, 0, "secret ".len() as u32);
+        draft.remove_range(txn, 0, 1);
+        root.remove(txn, "draft");
+        root.insert(txn, "title", "public");
+    });
+    node.apply(&deletions).unwrap();
+    // No deletion names these two: one is in a deleted text, and the other loses to the author's entry.
+    let losers = edit(&offline, |root, txn| {
+        let Some(Out::YText(draft)) = root.get(txn, "draft") else { panic!("no draft") };
+        draft.push(txn, "secret");
+        root.insert(txn, "title", "secret");
+    });
+    node.apply(&losers).unwrap();
+
+    let has_typed = editor(3);
+    has_typed.get_or_insert_text("other").push(&mut has_typed.transact_mut(), "a");
+    for reader in [editor(4), has_typed] {
+        for _ in 0..2 {
+            let diff = node.diff(&reader);
+            assert!(!diff.windows(5).any(|bytes| bytes == b"ecret"));
+            node.restart();
+        }
+        receive(&reader, &node.diff(&reader));
+        assert!(content(&reader) == content(&author));
+    }
 }
 
 #[test]
