@@ -115,6 +115,14 @@ func TestAKeyThatEndsInAStarIsNotFollowedAsAPrefix(t *testing.T) {
 	}
 }
 
+func TestATopicWithAWildcardIsNotListenedToAsAPattern(t *testing.T) {
+	for _, topic := range []string{"inbox.*", "inbox.>", "*.ada"} {
+		if err := live.Listen(topic, false); !errors.Is(err, numax.ErrInvalid) || !strings.Contains(err.Error(), "ListenPattern") {
+			t.Errorf("%s: got %v", topic, err)
+		}
+	}
+}
+
 func TestAPnCounterAddsNegativeAmounts(t *testing.T) {
 	numaxtest.New(t, nothing)
 	const stock = numax.PnCounter("stock")

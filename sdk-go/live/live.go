@@ -3,6 +3,8 @@
 package live
 
 import (
+	"strings"
+
 	"numax.dev/sdk"
 	"numax.dev/sdk/internal/bind/numax_runtime_live"
 	"numax.dev/sdk/internal/call"
@@ -23,11 +25,21 @@ func Edit(doc numax.Doc, write bool, name string) error {
 	return numax_runtime_live.Edit(string(doc), write, name)
 }
 
-// Listen passes on what modules publish on these topics. With send, what the browser sends becomes a POST to the same address.
-func Listen(topics string, send bool) error { return numax_runtime_live.Listen(topics, send) }
+// Listen passes on what modules publish on one topic, which cannot contain * or >. With send, what the browser sends becomes a POST
+// to the same address.
+func Listen(topic string, send bool) error {
+	// The host takes a pattern, and a topic may contain a user's input.
+	if strings.ContainsAny(topic, "*>") {
+		return call.Invalid("a topic cannot contain * or >; to listen to a pattern, use live.ListenPattern")
+	}
+	return ListenPattern(topic, send)
+}
 
-// Recheck has the request asked again when this value changes, or this entry of it. An expiring.Key also counts as changed when
-// its value expires.
+// ListenPattern is Listen for a pattern: * stands for one segment, and a last > for the rest. Do not build the pattern from user input.
+func ListenPattern(topics string, send bool) error { return numax_runtime_live.Listen(topics, send) }
+
+// Recheck counts this value, or this entry of it, as read. The node repeats the request when anything that the handler has read
+// changes. An expiring.Key also counts as changed when its value expires.
 func Recheck(value numax.Named, entry ...string) error {
 	family, key := value.Pattern()
 	one := types.None[string]()

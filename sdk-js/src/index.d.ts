@@ -467,9 +467,11 @@ export function follow(query: LiveQuery): void;
 export const live: {
   /** Makes the WebSocket an editor of this document. */
   edit(doc: Doc, options?: { write?: boolean; name?: string }): void;
-  /** Passes on messages; with `send`, what the browser sends becomes a POST to the same address. */
-  listen(topics: string, options?: { send?: boolean }): void;
-  /** Has the request asked again when this value changes, or this entry of it. */
+  /** Passes on the messages of one topic, which cannot contain `*` or `>`. With `send`, each message of the browser becomes a POST to the same address. */
+  listen(topic: string, options?: { send?: boolean }): void;
+  /** The same for a pattern: `*` stands for one segment, and a last `>` for the rest. Do not build the pattern from user input. */
+  listenPattern(topics: string, options?: { send?: boolean }): void;
+  /** Counts this value, or this entry of it, as read. The node repeats the request when anything that the handler has read changes. */
   recheck(value: (Named & { key: string }) | Expiring, entry?: string): void;
 };
 

@@ -49,7 +49,14 @@ export function follow(values, { news = false } = {}) {
 
 export const live = {
   edit: ({ key }, { write = false, name = '' } = {}) => call(host.live.edit, key, Boolean(write), string(name, 'a name')),
-  listen: (topics, { send = false } = {}) => call(host.live.listen, string(topics, 'a pattern of topics'), Boolean(send)),
+  listen(topic, options) {
+    // The host takes a pattern, and a topic may contain a user's input.
+    if (/[*>]/.test(string(topic, 'a topic'))) {
+      throw new NumaxError('invalid', 'a topic cannot contain * or >; to listen to a pattern, use live.listenPattern');
+    }
+    live.listenPattern(topic, options);
+  },
+  listenPattern: (topics, { send = false } = {}) => call(host.live.listen, string(topics, 'a pattern of topics'), Boolean(send)),
   recheck: ({ family, key }, entry) => call(host.live.recheck, family, key, entry === undefined ? undefined : string(entry, 'an entry')),
 };
 

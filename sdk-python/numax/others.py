@@ -101,13 +101,23 @@ class live:  # noqa: N801
         call(_host.live.edit, doc.key, bool(write), text(name, "a name"))
 
     @staticmethod
-    def listen(topics: str, send: bool = False) -> None:
-        """Passes on messages; with `send`, what the browser sends becomes a POST to the same address."""
+    def listen(topic: str, send: bool = False) -> None:
+        """Passes on the messages of one topic, which cannot contain `*` or `>`.
+
+        With `send`, each message of the browser becomes a POST to the same address."""
+        # The host takes a pattern, and a topic may contain a user's input.
+        if not {"*", ">"}.isdisjoint(text(topic, "a topic")):
+            raise Invalid("a topic cannot contain * or >; to listen to a pattern, use live.listen_pattern")
+        live.listen_pattern(topic, send)
+
+    @staticmethod
+    def listen_pattern(topics: str, send: bool = False) -> None:
+        """The same for a pattern: `*` stands for one segment, and a last `>` for the rest. Do not build the pattern from user input."""
         call(_host.live.listen, text(topics, "a pattern of topics"), bool(send))
 
     @staticmethod
     def recheck(value: Named | Expiring, entry: str | None = None) -> None:
-        """Has the request asked again when this value changes, or this entry of it, and when an expiring value expires."""
+        """Counts this value, or this entry of it, as read. The node repeats the request when anything that the handler has read changes."""
         call(_host.live.recheck, value.family, value.key, None if entry is None else text(entry, "an entry"))
 
 

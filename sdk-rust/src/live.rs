@@ -37,16 +37,29 @@ pub fn edit(doc: Doc<'_>, write: bool, name: impl AsRef<str>) -> Result {
     Ok(host::live::edit(doc.0, write, name.as_ref())?)
 }
 
-/// Passes on what modules publish on these topics. With `send`, what the browser sends becomes a POST to the same address,
+/// Passes on what modules publish on one topic. With `send`, what the browser sends becomes a POST to the same address,
 /// and the answer goes back to it.
 ///
 /// # Errors
-/// As [`follow`].
-pub fn listen(topics: impl AsRef<str>, send: bool) -> Result {
+/// `Invalid` where no request is being served, and for a topic that contains `*` or `>`.
+pub fn listen(topic: impl AsRef<str>, send: bool) -> Result {
+    // The host takes a pattern, and a topic may contain a user's input.
+    if topic.as_ref().contains(['*', '>']) {
+        let reason = "a topic cannot contain * or >; to listen to a pattern, use live::listen_pattern";
+        return Err(Error::Invalid(reason.to_owned()));
+    }
+    listen_pattern(topic, send)
+}
+
+/// The same for a pattern: `*` stands for one segment, and a last `>` for the rest. Do not build the pattern from user input.
+///
+/// # Errors
+/// `Invalid` where no request is being served, and for a malformed pattern.
+pub fn listen_pattern(topics: impl AsRef<str>, send: bool) -> Result {
     Ok(host::live::listen(topics.as_ref(), send)?)
 }
 
-/// Has the guest asked again at once when this value changes, or this entry of it: the rights of a user, for example.
+/// Counts this value, or this entry of it, as read. The node repeats the request when anything that the handler has read changes.
 /// An [`expiring::Key`](crate::expiring::Key) also counts as changed when its value expires.
 ///
 /// # Errors

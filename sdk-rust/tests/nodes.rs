@@ -96,6 +96,14 @@ fn a_key_that_ends_in_a_star_is_not_followed_as_a_prefix() {
 }
 
 #[test]
+fn a_topic_with_a_wildcard_is_not_listened_to_as_a_pattern() {
+    for topic in ["inbox.*", "inbox.>", "*.ada"] {
+        let result = numax::live::listen(topic, false);
+        assert!(matches!(result, Err(Error::Invalid(reason)) if reason.contains("listen_pattern")));
+    }
+}
+
+#[test]
 fn a_pn_counter_adds_negative_amounts() -> Result {
     let stock = numax::PnCounter("stock");
     for amount in [i64::MIN, i64::MAX, -7] {

@@ -28,7 +28,7 @@ func hold(path string) error {
 	if path == "/live/doc" {
 		return errors.Join(err, live.Edit(numax.Doc("paper"), true, "Ada"))
 	}
-	return errors.Join(err, numax.Follow(numax.Maps("live:")), live.Listen("chat.*", true))
+	return errors.Join(err, numax.Follow(numax.Maps("live:")), live.ListenPattern("chat.*", true))
 }
 
 func file(key string, r *http.Request) (any, error) {

@@ -14,12 +14,11 @@ async function put(how, [url, body, milliseconds]) {
 
 function hold(path) {
   if (set('banned').contains('ada')) return new Response('banned', { status: 403 });
-  live.recheck(set('banned'), 'ada');
   if (path === '/live/doc') {
     live.edit(doc('paper'), { write: true, name: 'Ada' });
   } else {
     follow(maps('live:'));
-    live.listen('chat.*', { send: true });
+    live.listenPattern('chat.*', { send: true });
   }
   return new Response();
 }

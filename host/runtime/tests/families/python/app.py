@@ -12,7 +12,7 @@ def hold(path: str) -> Response:
         live.edit(Doc("paper"), write=True, name="Ada")
     else:
         follow(Maps("live:"))
-        live.listen("chat.*", send=True)
+        live.listen_pattern("chat.*", send=True)
     return Response()
 
 
