@@ -15756,7 +15756,7 @@ pub mod numax {
         /// What shall become of the connection of the GET request that is being served, once the guest has answered it with success: the
         /// host keeps it, and the instance is free. Any other answer is an ordinary answer.
         ///
-        /// The host asks again by repeating the request every ten minutes, after a reload, and when a value named by `recheck` changes: the
+        /// The host asks again by repeating the request every ten minutes, after a reload, and when anything that the guest has read changes: the
         /// request must have no other effect. 401, 403, 404 and 410 end the connection.
         ///
         /// All are `invalid` where no request is being served, and when its answer has begun.
@@ -16230,7 +16230,7 @@ pub mod numax {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Has the guest asked again at once when this value changes, or this entry of it: the rights of a user, for example.
+            /// Counts this value, or this entry of it, as read: one that the guest has kept from an earlier request, for example.
             /// The family may also be `expiring`. Such a value changes when it is removed, expires or gets other bytes.
             #[allow(async_fn_in_trait)]
             pub fn recheck(

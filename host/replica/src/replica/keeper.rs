@@ -63,6 +63,7 @@ impl Inner {
         *self.clocks.lock() = (core.clocks().clone(), core.latest_time_ms());
         self.refusals_for_space.store(core.refusals_for_space(), Ordering::Relaxed);
         self.meters.set_log_bytes(core.log_bytes());
+        self.recent.record(&leaving);
         // Nobody may be listening.
         leaving.into_iter().for_each(|notice| drop(self.applied.send(notice)));
     }

@@ -16,6 +16,7 @@ mod keeper;
 mod meters;
 mod monitor;
 mod queue;
+mod recent;
 mod state;
 
 use parking_lot::Mutex;
@@ -91,6 +92,7 @@ struct Inner {
     clocks: Mutex<(Clocks, u64)>,
     durable: watch::Sender<Durable>,
     applied: broadcast::Sender<Arc<Applied>>,
+    recent: Arc<recent::RecentChanges>,
     /// The threads that make a checkpoint or reclaim disk space, now and then.
     long_jobs: Mutex<Vec<JoinHandle<()>>>,
     /// The outcome of the orderly end, once it is through.
@@ -160,6 +162,7 @@ impl Replica {
             folds,
             durable: watch::Sender::new(durable),
             applied: broadcast::Sender::new(config.notice_capacity.max(1)),
+            recent: Arc::new(recent::RecentChanges::new()),
             long_jobs: Mutex::default(),
             closed: watch::Sender::new(None),
             machine: Monitor::new(Machine::new(core)),
@@ -272,6 +275,16 @@ impl Replica {
             return Ok(CommitTicket { position: self.inner.durable.borrow().position, dot: None, bytes: 0 });
         }
         let bytes = batch.bytes();
+        let local = (!batch.local.is_empty()).then(|| {
+            let keys: Arc<[Bytes]> = batch.local.iter().map(|(key, _)| key.clone()).collect();
+            (self.inner.recent.clone(), keys)
+        });
+        let committed = move |ticket: &CommitTicket| {
+            if let Some((recent, keys)) = local {
+                recent.announce_local(keys);
+            }
+            committed(ticket);
+        };
         match self.submit_local(Request::Commit(batch), bytes, committed).await? {
             Response::Committed(ticket) => Ok(ticket),
             other => Err(unexpected(&other)),

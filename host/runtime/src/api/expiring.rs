@@ -4,6 +4,7 @@ use super::Answer;
 use super::bindings::host::expiring::Host;
 use crate::session::{Session, SessionError};
 use numax_crdt::Kind;
+use std::time::Duration;
 
 const KIND: Kind = Kind::EXPIRING;
 
@@ -16,6 +17,11 @@ impl Host for Session {
     async fn get(&mut self, key: String) -> Answer<Option<Vec<u8>>> {
         let (key, now) = (self.readable(KIND, &key)?, now_ms(self).await?);
         let found = self.step(|draft| numax_expiry::get(draft, &key, now)).await?;
+        if let Some(found) = &found {
+            // No batch announces that a value has expired. The clock counts whole milliseconds.
+            let left = Duration::from_millis(found.deadline_ms.saturating_sub(now).saturating_add(1));
+            self.live.record(|reads| reads.add_expiry(left));
+        }
         super::page::one(self, found.map(|found| found.value.into()))
     }
 
@@ -31,8 +37,8 @@ impl Host for Session {
     }
 
     async fn increment(&mut self, key: String, by: u64, window_ms: u64) -> Answer<u64> {
-        // The call returns the total, so it also reads.
-        self.readable(KIND, &key)?;
+        // The call returns the total, so it also reads. A rate limit counts requests, and does not end live connections.
+        self.authorise_read(KIND, &key)?;
         let (key, now) = (self.writable(KIND, &key, size_of::<u64>())?, now_ms(self).await?);
         self.step_with_increments(|draft, turn| turn.increment(draft, &key, by, window_ms, now)).await
     }

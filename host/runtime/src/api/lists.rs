@@ -3,6 +3,7 @@
 use super::bindings::host::common::{KeyPage, Range};
 use super::bindings::host::lists::{Host, Page, Place};
 use super::{Answer, page};
+use crate::session::reads::Names;
 use crate::session::{Session, SessionError};
 use bytes::Bytes;
 use numax_crdt::{Key, Kind::List, ParsePositionError, Position};
@@ -50,7 +51,8 @@ impl Host for Session {
 
     async fn get(&mut self, key: String, id: String) -> Answer<Option<Vec<u8>>> {
         let id = element(&id)?;
-        let value = self.read(List, &key, |d, key| d.list_get(key, &id)).await?;
+        let key = self.readable_entries(List, &key, Names::one(id.bytes()))?;
+        let value = self.step(|d| d.list_get(&key, &id)).await?;
         page::one(self, value.map(Vec::from))
     }
 

@@ -1,11 +1,13 @@
 //! `numax:runtime/live`. The calls only record a plan, which the server carries out after the response.
 
+use super::bindings::host::expiring;
 use super::bindings::host::live::Host;
 use super::{Answer, family, pattern};
 use crate::session::live::Edit;
+use crate::session::reads::Names;
 use crate::session::{self, Cost, Session, fits};
-use numax_crdt::Kind;
 use numax_crdt::limits::MAX_KEY;
+use numax_crdt::{Kind, Position};
 use numax_policy::Capability;
 
 /// Bytes of an editor's name.
@@ -26,7 +28,7 @@ impl Host for Session {
     }
 
     async fn edit(&mut self, key: String, write: bool, name: String) -> Answer<()> {
-        let document = self.readable(Kind::Doc, &key)?;
+        let document = self.authorise_read(Kind::Doc, &key)?;
         if write {
             self.authorise(Capability::Write(Kind::Doc.into()), &key, Cost::Free)?;
         }
@@ -45,8 +47,19 @@ impl Host for Session {
 
     async fn recheck(&mut self, family: String, key: String, entry: Option<String>) -> Answer<()> {
         let kind = if family == "expiring" { Kind::EXPIRING } else { self::family(&family)? };
-        let key = self.readable(kind, &key)?;
+        self.authorise_read(kind, &key)?;
         fits("entry", entry.as_ref().map_or(0, String::len), MAX_KEY)?;
-        self.live.add(|plan| plan.recheck.extend([(kind, key, entry)]))
+        self.live.check(|_| ())?;
+        if kind == Kind::EXPIRING {
+            // Only a read finds the deadline.
+            return expiring::Host::get(self, key).await.map(drop);
+        }
+        let entry = entry.and_then(|entry| match kind {
+            Kind::List => Some(entry.parse::<Position>().ok()?.bytes().to_vec()),
+            _ => Some(entry.into_bytes()),
+        });
+        let entries = entry.as_ref().map_or(Names::ALL, Names::one);
+        self.live.record(|reads| reads.add(kind, Names::one(&key), entries));
+        Ok(())
     }
 }

@@ -3,6 +3,7 @@
 use super::bindings::host::common::{KeyPage, Range};
 use super::bindings::host::maps::{Host, PackedPage, Page};
 use super::{Answer, packed, page};
+use crate::session::reads::Names;
 use crate::session::{Session, fits};
 use bytes::Bytes;
 use numax_crdt::Key;
@@ -15,7 +16,7 @@ fn get(draft: &mut Draft, key: &Key, field: &str) -> Result<Option<Vec<u8>>, Dra
 }
 
 async fn entries(session: &mut Session, key: &str, within: &Range) -> Answer<page::Part<(String, Bytes)>> {
-    let key = session.readable(Map, key)?;
+    let key = session.readable_entries(Map, key, Names::below(&within.prefix))?;
     let read = |d: &mut Draft, range: &numax_crdt::Range, limit: usize| d.map_entries(&key, range, limit);
     page::within(session, within, None, read).await
 }
@@ -23,19 +24,26 @@ async fn entries(session: &mut Session, key: &str, within: &Range) -> Answer<pag
 impl Host for Session {
     async fn get(&mut self, key: String, field: String) -> Answer<Option<Vec<u8>>> {
         fits("field", field.len(), MAX_FIELD)?;
-        let value = self.read(Map, &key, |d, key| get(d, key, &field)).await?;
+        let key = self.readable_entries(Map, &key, Names::one(&field))?;
+        let value = self.step(|d| get(d, &key, &field)).await?;
         page::one(self, value)
     }
 
     async fn get_many(&mut self, key: String, fields: Vec<String>) -> Answer<Vec<Option<Vec<u8>>>> {
-        let key = self.readable(Map, &key)?;
+        let key = self.authorise_read(Map, &key)?;
+        self.live.record(|reads| {
+            for field in &fields {
+                reads.add(Map, Names::one(key.as_bytes()), Names::one(field));
+            }
+        });
         let _held = self.hold_list(fields.iter().map(String::len))?;
         page::first(self, &fields, |d, field| get(d, &key, field)).await
     }
 
     async fn contains(&mut self, key: String, field: String) -> Answer<bool> {
         fits("field", field.len(), MAX_FIELD)?;
-        self.read(Map, &key, |d, key| d.map_contains(key, field.as_bytes())).await
+        let key = self.readable_entries(Map, &key, Names::one(&field))?;
+        self.step(|d| d.map_contains(&key, field.as_bytes())).await
     }
 
     async fn set(&mut self, key: String, field: String, value: Vec<u8>) -> Answer<()> {

@@ -3,6 +3,7 @@
 use super::bindings::host::common::{KeyPage, Range};
 use super::bindings::host::sets::{Host, Page};
 use super::{Answer, page};
+use crate::session::reads::Names;
 use crate::session::{Session, fits};
 use bytes::Bytes;
 use numax_crdt::Kind::Set;
@@ -22,11 +23,12 @@ impl Host for Session {
 
     async fn contains(&mut self, key: String, element: String) -> Answer<bool> {
         let _held = self.hold_bytes(element.len())?;
-        self.read(Set, &key, |d, key| d.set_contains(key, element.as_bytes())).await
+        let key = self.readable_entries(Set, &key, Names::one(&element))?;
+        self.step(|d| d.set_contains(&key, element.as_bytes())).await
     }
 
     async fn entries(&mut self, key: String, within: Range) -> Answer<Page> {
-        let key = self.readable(Set, &key)?;
+        let key = self.readable_entries(Set, &key, Names::below(&within.prefix))?;
         let read = |d: &mut Draft, range: &numax_crdt::Range, limit: usize| {
             d.set_elements(&key, range, limit).map(|page| page::names(page, |element| element))
         };

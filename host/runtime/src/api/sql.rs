@@ -5,16 +5,16 @@ use super::{Answer, packed};
 use crate::session::Session;
 use crate::session::live::MAX_QUERY_ROWS;
 use crate::tables::Statement;
-use numax_sql::{MAX_ROWS, Value as SqlValue};
+use numax_sql::Value as SqlValue;
 use std::sync::Arc;
 
 impl Host for Session {
     async fn query(&mut self, statement: String, parameters: Vec<Value>) -> Answer<Rows> {
-        self.select(new_statement(statement, parameters), MAX_ROWS).await.map(to_rows)
+        self.select_for_guest(new_statement(statement, parameters)).await.map(to_rows)
     }
 
     async fn query_packed(&mut self, statement: String, parameters: Vec<Value>) -> Answer<PackedRows> {
-        let answer = self.select(new_statement(statement, parameters), MAX_ROWS).await?;
+        let answer = self.select_for_guest(new_statement(statement, parameters)).await?;
         match packed::rows(&answer) {
             Some(json) => self.give(json).map(PackedRows::Json),
             None => Ok(PackedRows::Rows(to_rows(answer))),

@@ -1,12 +1,14 @@
 //! Passes the replica's change notices to the feeds, documents and rechecks that they concern.
 
-use numax_crdt::{Batch, Key, Kind};
+use bytes::Bytes;
+use numax_crdt::{Batch, Kind};
 use numax_replica::{Applied, Change};
 use parking_lot::Mutex;
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use tokio::sync::broadcast::{Receiver, error::RecvError};
+use tokio::sync::broadcast::Receiver;
+use tokio::sync::broadcast::error::{RecvError, TryRecvError};
 
 /// A change of one value.
 pub(super) struct Notice<'a> {
@@ -22,11 +24,12 @@ impl Notice<'_> {
     }
 }
 
-/// Called with None if changes may have been missed. It must not block, or drop a subscription.
+/// Called with None if changes may have been missed, and for a node-local value. It must not block, or drop a subscription.
 type Callback = Box<dyn Fn(Option<&Notice<'_>>) + Send>;
 
 struct Subscriber {
-    kind: Kind,
+    /// None for node-local values.
+    kind: Option<Kind>,
     is_prefix: bool,
     callback: Callback,
 }
@@ -38,7 +41,19 @@ struct Index {
     subscribers: BTreeMap<usize, HashMap<Vec<u8>, HashMap<u64, Subscriber>>>,
 }
 
-/// The subscriptions of one module.
+impl Index {
+    fn notify(&self, kind: Option<Kind>, key: &[u8], notice: Option<&Notice<'_>>) {
+        for (&length, starts) in self.subscribers.range(..=key.len()) {
+            for subscriber in starts.get(&key[..length]).into_iter().flat_map(HashMap::values) {
+                if subscriber.kind == kind && (subscriber.is_prefix || length == key.len()) {
+                    (subscriber.callback)(notice);
+                }
+            }
+        }
+    }
+}
+
+/// The subscriptions of one module. A prefix also selects reserved keys, and keys that are not text.
 #[derive(Clone, Default)]
 pub(super) struct Changes(Arc<Mutex<Index>>);
 
@@ -52,7 +67,7 @@ pub(crate) struct Subscription {
 impl Changes {
     pub(super) fn subscribe(
         &self,
-        kind: Kind,
+        kind: Option<Kind>,
         start: &[u8],
         is_prefix: bool,
         callback: impl Fn(Option<&Notice<'_>>) + Send + 'static,
@@ -71,35 +86,57 @@ impl Changes {
     }
 
     /// Passes notices on until the replica is closed.
-    pub(super) async fn run(self, mut notices: Receiver<Arc<Applied>>) {
+    pub(super) async fn run(self, mut notices: Receiver<Arc<Applied>>, mut local: Receiver<Arc<[Bytes]>>) {
         loop {
-            match notices.recv().await {
-                Ok(applied) => self.dispatch(&applied),
-                Err(RecvError::Lagged(_)) => self.miss(|_| true),
-                Err(RecvError::Closed) => return,
+            tokio::select! {
+                notice = notices.recv() => {
+                    // A node-local write can have revoked access before this batch.
+                    self.dispatch_waiting(&mut local);
+                    match notice {
+                        Ok(applied) => self.dispatch(&applied),
+                        Err(RecvError::Lagged(_)) => self.miss(|kind| kind.is_some()),
+                        Err(RecvError::Closed) => return,
+                    }
+                }
+                keys = local.recv() => match keys {
+                    Ok(keys) => self.dispatch_local(&keys),
+                    Err(RecvError::Lagged(_)) => self.miss(|kind| kind.is_none()),
+                    Err(RecvError::Closed) => return,
+                },
             }
         }
     }
 
     fn dispatch(&self, applied: &Applied) {
         if !applied.missed.is_empty() {
-            self.miss(|kind| applied.missed.iter().any(|(missed, _)| *missed == kind));
+            self.miss(|kind| applied.missed.iter().any(|(missed, _)| Some(*missed) == kind));
         }
-        let (index, batch) = (self.0.lock(), OnceCell::new());
-        let is_visible = |key: &Key| !key.is_reserved() && key.as_str().is_some();
-        for change in applied.changes.iter().filter(|change| is_visible(&change.key)) {
-            let key = change.key.as_bytes();
-            for (&length, starts) in index.subscribers.range(..=key.len()) {
-                for subscriber in starts.get(&key[..length]).into_iter().flat_map(HashMap::values) {
-                    if subscriber.kind == change.kind && (subscriber.is_prefix || length == key.len()) {
-                        (subscriber.callback)(Some(&Notice { change, applied, batch: &batch }));
-                    }
-                }
+        let index = self.0.lock();
+        let batch = OnceCell::new();
+        for change in &applied.changes {
+            let notice = Notice { change, applied, batch: &batch };
+            index.notify(Some(change.kind), change.key.as_bytes(), Some(&notice));
+        }
+    }
+
+    fn dispatch_local(&self, keys: &[Bytes]) {
+        let index = self.0.lock();
+        for key in keys {
+            index.notify(None, key, None);
+        }
+    }
+
+    fn dispatch_waiting(&self, local: &mut Receiver<Arc<[Bytes]>>) {
+        for _ in 0..local.len() {
+            match local.try_recv() {
+                Ok(keys) => self.dispatch_local(&keys),
+                Err(TryRecvError::Lagged(_)) => self.miss(|kind| kind.is_none()),
+                Err(_) => return,
             }
         }
     }
 
-    fn miss(&self, is_affected: impl Fn(Kind) -> bool) {
+    fn miss(&self, is_affected: impl Fn(Option<Kind>) -> bool) {
         let index = self.0.lock();
         let all = index.subscribers.values().flat_map(HashMap::values).flat_map(HashMap::values);
         all.filter(|subscriber| is_affected(subscriber.kind))

@@ -101,6 +101,16 @@ impl Editor {
     /// Sends the next update and the next cursor. If the client has left, saves the edits that it sent before.
     pub(crate) async fn send_next(&mut self, hub: &Hub, client: &mut Transport) -> Result<(), Close> {
         let sent = self.send_events(hub, client).await;
+        self.drain_if_gone(sent, hub, client).await
+    }
+
+    /// Returns the result of a send. If it says that the client has left, first saves the edits that the client sent before.
+    pub(crate) async fn drain_if_gone(
+        &mut self,
+        sent: Result<(), Close>,
+        hub: &Hub,
+        client: &mut Transport,
+    ) -> Result<(), Close> {
         if self.access.write && sent.as_ref().is_err_and(|close| close.code == Close::GONE) {
             let drain = Box::pin(async {
                 while let Ok(message) = client.receive().await {

@@ -52,6 +52,10 @@ struct Changed {
 
 impl Pending {
     fn add(&self, notice: Option<&Notice<'_>>) {
+        let key = notice.map(|notice| &notice.change.key);
+        if key.is_some_and(|key| key.is_reserved() || key.as_str().is_none()) {
+            return;
+        }
         let mut changed = self.changed.lock();
         match notice.map(|notice| notice.change).filter(|_| changed.bytes <= MAX_EVENT) {
             // A change of very many fields names none.
@@ -77,7 +81,7 @@ impl Feed {
         let pending = Arc::<Pending>::default();
         let subscriptions = Vec::from_iter(selection.iter().map(|(kind, keys)| {
             let pending = pending.clone();
-            changes.subscribe(*kind, keys.start().as_bytes(), keys.is_prefix(), move |notice| {
+            changes.subscribe(Some(*kind), keys.start().as_bytes(), keys.is_prefix(), move |notice| {
                 pending.add(notice)
             })
         }));

@@ -1,9 +1,8 @@
 //! The feeds, queries, topics and documents that one module's connections have open.
 
-use super::changes::{Changes, Subscription};
+use super::changes::Changes;
 use super::channel::{Channel, MAX_AGE};
 use super::context::Context;
-use super::expiring;
 use super::feed::Feed;
 use super::query::LiveQuery;
 use super::rhythm::Rhythm;
@@ -13,17 +12,19 @@ use crate::bus::{HOST_TOPICS, Inbox};
 use crate::grant::ModuleGrant;
 use crate::runtime::Runtime;
 use crate::session::SessionError;
-use crate::session::live::{Plan, Selection};
+use crate::session::live::Selection;
 use crate::tables::Statement;
 use bytes::Bytes;
-use numax_crdt::{Key, Kind, Position};
+use numax_crdt::Key;
 use numax_limits::{Reservation, WeakMap};
 use numax_policy::TopicPattern;
+use parking_lot::Mutex;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::runtime::Handle;
-use tokio::sync::{Notify, OnceCell, Semaphore};
+use tokio::sync::{OnceCell, Semaphore};
+use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
 /// Requests that the host repeats at once for a module, so that they do not crowd out its ordinary requests.
@@ -35,10 +36,12 @@ const PATTERN_BYTES: usize = 2 << 10;
 pub(crate) struct Hub {
     pub(super) context: Arc<Context>,
     pub(crate) recheck_permits: Semaphore,
+    /// When the checks that changes have caused so far are within the module's rate.
+    pub(super) checks_paid_at: Mutex<Instant>,
     pub(super) rhythm: Rhythm,
     /// Change notices and feeds run on this one thread, so a feed never sees part of a batch's notice.
     thread: Handle,
-    changes: Changes,
+    pub(super) changes: Changes,
     feeds: WeakMap<Selection, Feed>,
     queries: WeakMap<Arc<Statement>, LiveQuery>,
     recipients: Arc<Recipients>,
@@ -46,13 +49,6 @@ pub(crate) struct Hub {
     /// Started on first use, because a module that only listens needs no datastore.
     change_task: OnceCell<AbortOnDropHandle<()>>,
     _message_task: AbortOnDropHandle<()>,
-}
-
-/// The values that one connection rechecks. Dropping it ends the watches.
-#[derive(Default)]
-pub(crate) struct Watches {
-    subscriptions: Vec<Subscription>,
-    expiring: Vec<AbortOnDropHandle<()>>,
 }
 
 /// Where messages of the bus go.
@@ -71,6 +67,7 @@ impl Hub {
         Hub {
             context,
             recheck_permits: Semaphore::new(CONCURRENT_RECHECKS),
+            checks_paid_at: Mutex::new(Instant::now()),
             rhythm: Rhythm::default(),
             thread: Handle::current(),
             changes: Changes::default(),
@@ -100,11 +97,12 @@ impl Hub {
         self.context.counted(message)
     }
 
-    async fn start_changes(&self) -> Result<(), SessionError> {
+    pub(super) async fn start_changes(&self) -> Result<(), SessionError> {
         let start = || async {
             let replica =
                 self.context.runtime.backend().replica().await.map_err(SessionError::Unavailable)?;
-            Ok(AbortOnDropHandle::new(self.thread.spawn(self.changes.clone().run(replica.applied()))))
+            let task = self.changes.clone().run(replica.applied(), replica.local_changes());
+            Ok(AbortOnDropHandle::new(self.thread.spawn(task)))
         };
         self.change_task.get_or_try_init(start).await.map(|_| ())
     }
@@ -153,31 +151,6 @@ impl Hub {
             numax_tasks::spawn(room.clone().run(topic));
         }
         Ok(room)
-    }
-
-    /// Signals `wake` whenever a value that the plan rechecks has changed.
-    pub(crate) async fn watch(&self, plan: &Plan, wake: &Arc<Notify>) -> Result<Watches, SessionError> {
-        let mut watches = Watches::default();
-        for (kind, key, entry) in &plan.recheck {
-            self.start_changes().await?;
-            if *kind == Kind::EXPIRING {
-                let task = expiring::watch(self.context.clone(), &self.changes, key.clone(), wake.clone());
-                watches.expiring.push(task.await?);
-                continue;
-            }
-            let entry = entry.as_ref().and_then(|entry| match kind {
-                Kind::List => Some(entry.parse::<Position>().ok()?.bytes().clone()),
-                _ => Some(Bytes::from(entry.clone())),
-            });
-            let wake = wake.clone();
-            watches.subscriptions.push(self.changes.subscribe(*kind, key.as_bytes(), false, move |notice| {
-                let changed = notice.map(|notice| &notice.change.entries).filter(|all| !all.is_empty());
-                if changed.zip(entry.as_ref()).is_none_or(|(changed, entry)| changed.contains(entry)) {
-                    wake.notify_one();
-                }
-            }));
-        }
-        Ok(watches)
     }
 }
 

@@ -52,7 +52,7 @@ impl Room {
     pub(super) fn new(context: Arc<Context>, changes: &Changes, key: &Key) -> Room {
         let updates = Arc::<Channel>::default();
         let (channel, memory) = (updates.clone(), context.clone());
-        let subscription = changes.subscribe(Kind::Doc, key.as_bytes(), false, move |notice| {
+        let subscription = changes.subscribe(Some(Kind::Doc), key.as_bytes(), false, move |notice| {
             let event = notice.and_then(update).and_then(|update| memory.counted(update).ok());
             channel.push(event, notice.and_then(|notice| notice.applied.writer));
         });

@@ -1,6 +1,8 @@
 //! Sends events over a WebSocket, over one document's share of a WebSocket, or as server-sent events.
 
+use super::backlog::Backlog;
 use super::close::Close;
+use super::doubt::Doubt;
 use bytes::{Buf, Bytes};
 use numax_http::Io;
 use numax_http::websocket::WebSocket;
@@ -24,6 +26,16 @@ pub(crate) struct Transport {
     pub(crate) last_sent: Instant,
     /// Stays set if a send is cancelled.
     is_within_event: bool,
+    /// While it is raised, messages are held back.
+    pub(crate) doubt: Arc<Doubt>,
+    held: Backlog<Held>,
+}
+
+/// The arguments of a send that was held back.
+struct Held {
+    prefix: String,
+    message: Bytes,
+    is_text: bool,
 }
 
 /// What one document asks its hocuspocus socket to send.
@@ -66,7 +78,13 @@ impl Transport {
     }
 
     fn new(protocol: Protocol) -> Transport {
-        Transport { protocol, last_sent: Instant::now(), is_within_event: false }
+        Transport {
+            protocol,
+            last_sent: Instant::now(),
+            is_within_event: false,
+            doubt: Arc::default(),
+            held: Backlog::new(),
+        }
     }
 
     /// Waits for a message, or for the end of the connection. Cancel-safe.
@@ -127,8 +145,30 @@ impl Transport {
         Ok(())
     }
 
-    /// Only an event stream sends the `prefix`.
     async fn send(&mut self, prefix: &str, message: Bytes, is_text: bool) -> Result<(), Close> {
+        if self.doubt.is_raised() || !self.held.is_empty() {
+            let bytes = message.len();
+            self.held.push(Held { prefix: prefix.to_owned(), message, is_text }, bytes);
+            return Ok(());
+        }
+        self.write(prefix, message, is_text).await
+    }
+
+    /// Whether it holds back so much that nothing more should be sent.
+    pub(crate) fn is_full(&self) -> bool {
+        self.held.is_full()
+    }
+
+    /// Sends what was held back. Call this only after a check that began later than all of it was read.
+    pub(crate) async fn release(&mut self) -> Result<(), Close> {
+        for Held { prefix, message, is_text } in self.held.take() {
+            self.write(&prefix, message, is_text).await?;
+        }
+        Ok(())
+    }
+
+    /// Only an event stream sends the `prefix`.
+    async fn write(&mut self, prefix: &str, message: Bytes, is_text: bool) -> Result<(), Close> {
         self.last_sent = Instant::now();
         match &mut self.protocol {
             Protocol::WebSocket(socket) => socket.send(message, is_text).await?,
@@ -150,9 +190,9 @@ impl Transport {
         self.last_sent = Instant::now();
         match &mut self.protocol {
             // y-websocket reconnects after 30 s without a message, and browsers hide control frames from it.
-            _ if is_editor => self.send_binary(Frame::Cursors(Vec::new()).encode()).await,
+            _ if is_editor => self.write("", Frame::Cursors(Vec::new()).encode(), false).await,
             Protocol::WebSocket(socket) => Ok(socket.keep_alive().await?),
-            _ => self.send(":", Bytes::new(), true).await,
+            _ => self.write(":", Bytes::new(), true).await,
         }
     }
 

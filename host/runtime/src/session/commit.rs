@@ -50,6 +50,9 @@ impl Session {
     /// The same; `held` is kept, like the turn's locks, until others see the batch. A client that hangs up ends this call and not the
     /// commit: whoever got a lock then would read what was there before.
     pub(crate) async fn commit_holding(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
+        if self.discards_writes {
+            self.rollback();
+        }
         let (turn, sweep) = self.blobs.start_sweep();
         match self.holds_cluster_lock() {
             // Boxed, since every commit point holds this future and few turns lock.

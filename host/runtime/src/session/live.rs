@@ -1,5 +1,6 @@
 //! What a guest asks the host to do with the connection of its request.
 
+use super::reads::{ReadLog, Reads};
 use super::{SessionError, fits};
 use crate::tables::Statement;
 use numax_crdt::{Key, Kind};
@@ -8,7 +9,7 @@ use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Patterns and values that one connection may name.
+/// Patterns, topics and queries that one connection may name.
 const MAX_NAMES: usize = 100;
 
 /// Rows in the result of a live query. Each change sends all of them.
@@ -33,8 +34,14 @@ pub(crate) struct Plan {
     /// Whether the client's messages become POST requests.
     pub(crate) send: bool,
     pub(crate) edit: Option<Edit>,
-    pub(crate) recheck: BTreeSet<(Kind, Key, Option<String>)>,
+    /// What the handler has read before its response.
+    pub(crate) reads: Reads,
 }
+
+/// An extension of a request whose writes are rolled back. The host repeats a request with it after a change, so that handlers
+/// that write what they read do not cause each other's checks without end.
+#[derive(Clone, Copy)]
+pub(crate) struct DiscardWrites;
 
 /// The arguments of `live.edit`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,28 +77,50 @@ impl Plan {
 
 /// Collects a plan from the start of a GET request until its response begins.
 #[derive(Clone, Default)]
-pub(crate) struct PlanSlot(Arc<Mutex<Option<Plan>>>);
+pub(crate) struct PlanSlot(Arc<Mutex<Slot>>);
+
+#[derive(Default)]
+struct Slot {
+    plan: Option<Plan>,
+    reads: ReadLog,
+}
 
 impl PlanSlot {
     pub(crate) fn begin_request(&self, is_get: bool) {
-        *self.0.lock() = is_get.then(Plan::default);
+        let mut slot = self.0.lock();
+        slot.plan = is_get.then(Plan::default);
+        if is_get {
+            slot.reads.begin();
+        }
     }
 
     /// Returns the plan, if it has anything to send.
     pub(crate) fn finish(&self) -> Option<Plan> {
-        self.0.lock().take().filter(|plan| plan.is_feed() || plan.edit.is_some())
+        let mut slot = self.0.lock();
+        let plan = slot.plan.take().filter(|plan| plan.is_feed() || plan.edit.is_some());
+        let plan = plan.map(|plan| Plan { reads: slot.reads.to_reads(), ..plan });
+        slot.reads.clear();
+        plan
+    }
+
+    /// Records a read, if the request can still become a live connection.
+    pub(crate) fn record(&self, read: impl FnOnce(&mut ReadLog)) {
+        let mut slot = self.0.lock();
+        if slot.plan.is_some() {
+            read(&mut slot.reads);
+        }
     }
 
     /// Adds a call to the plan. A call that fails changes nothing.
     pub(crate) fn add(&self, call: impl FnOnce(&mut Plan)) -> Result<(), SessionError> {
         let mut slot = self.0.lock();
-        *slot = Some(Self::extended(slot.as_ref(), call)?);
+        slot.plan = Some(Self::extended(slot.plan.as_ref(), call)?);
         Ok(())
     }
 
     /// Fails as [`PlanSlot::add`] would, and changes nothing.
     pub(crate) fn check(&self, call: impl FnOnce(&mut Plan)) -> Result<(), SessionError> {
-        Self::extended(self.0.lock().as_ref(), call).map(drop)
+        Self::extended(self.0.lock().plan.as_ref(), call).map(drop)
     }
 
     fn extended(plan: Option<&Plan>, call: impl FnOnce(&mut Plan)) -> Result<Plan, SessionError> {
@@ -106,7 +135,7 @@ impl PlanSlot {
                 "an editor's connection carries one document and nothing else; open a second connection",
             );
         }
-        if next.follow.len() + next.queries.len() + next.topics.len() + next.recheck.len() > MAX_NAMES {
+        if next.follow.len() + next.queries.len() + next.topics.len() > MAX_NAMES {
             return invalid(&format!("a connection can name {MAX_NAMES} keys and topics; use a pattern"));
         }
         let query_bytes = next.queries.iter().map(|statement| statement.bytes()).sum();

@@ -17,6 +17,7 @@ mod memory;
 mod native;
 mod node_state;
 mod outbox;
+pub(crate) mod reads;
 mod registrations;
 mod sql;
 pub(crate) mod stretch;
@@ -41,6 +42,7 @@ use numax_limits::{CpuMeter, Reservation, Role, Size};
 use numax_os::process::thread_time;
 use numax_policy::{Capability, KeyPattern, Subject, Values};
 use numax_replica::{Draft, DraftError, Mark, Reader, Replica, WriterId};
+use reads::Names;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -99,6 +101,8 @@ pub struct Session {
     registrations: Option<Registrations>,
     /// The `live` calls of the current request.
     pub(crate) live: live::PlanSlot,
+    /// Set in a request with [`live::DiscardWrites`].
+    pub(crate) discards_writes: bool,
     pub(crate) blobs: blobs::Blobs,
     /// The client of the current request.
     pub(crate) client: Option<IpAddr>,
@@ -154,6 +158,7 @@ impl Session {
             locks: BTreeMap::new(),
             registrations: None,
             live: live::PlanSlot::default(),
+            discards_writes: false,
             blobs: blobs::Blobs::default(),
             client: None,
             first_claim: None,
@@ -275,14 +280,34 @@ impl Session {
 
     /// Authorises a listing: the module may read some of the keys with this prefix. The caller leaves out the others.
     pub(crate) fn listable(&self, values: Values, prefix: &str) -> Result<(), SessionError> {
-        self.authorise(Capability::Read(values), Subject::Keys(&KeyPattern::below(prefix)), Cost::Free)
+        self.authorise(Capability::Read(values), Subject::Keys(&KeyPattern::below(prefix)), Cost::Free)?;
+        self.live.record(|reads| reads.add(values, Names::below(prefix), Names::ALL));
+        Ok(())
     }
 
-    /// The key of a value that the module may read.
+    /// The key of a value that the module may read. A live connection of this request depends on the value.
     ///
     /// # Errors
     /// As [`Session::key`]; denied.
     pub fn readable(&self, values: impl Into<Values>, name: &str) -> Result<Key, SessionError> {
+        self.readable_entries(values, name, Names::ALL)
+    }
+
+    /// The same for a call that reads only these entries of the value.
+    pub(crate) fn readable_entries(
+        &self,
+        values: impl Into<Values>,
+        name: &str,
+        entries: Names<&[u8]>,
+    ) -> Result<Key, SessionError> {
+        let values = values.into();
+        let key = self.authorise_read(values, name)?;
+        self.live.record(|reads| reads.add(values, Names::one(name), entries));
+        Ok(key)
+    }
+
+    /// The same for a call on which no live connection depends.
+    pub(crate) fn authorise_read(&self, values: impl Into<Values>, name: &str) -> Result<Key, SessionError> {
         let key = Self::key(name)?;
         self.authorise(Capability::Read(values.into()), name, Cost::Free)?;
         Ok(key)

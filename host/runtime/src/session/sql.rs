@@ -3,7 +3,7 @@
 use super::{Quota, Session, SessionError};
 use crate::tables::{ModuleTables, Statement};
 use numax_os::process::thread_time;
-use numax_sql::{Answer, Error};
+use numax_sql::{Answer, Error, MAX_ROWS};
 use numax_traces::Span;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,6 +21,16 @@ impl Session {
                 "the module has no tables; declare one under [tables] in its policy".to_owned(),
             )
         })
+    }
+
+    /// Runs a query whose result goes to the guest. A live connection of this request depends on that result.
+    pub(crate) async fn select_for_guest(
+        &mut self,
+        statement: Arc<Statement>,
+    ) -> Result<Answer, SessionError> {
+        let answer = self.select(statement.clone(), MAX_ROWS).await?;
+        self.live.record(|reads| reads.add_query(&statement, &answer, self.grant.policy().tables()));
+        Ok(answer)
     }
 
     /// Runs one SELECT statement on what the node has applied.

@@ -1,6 +1,10 @@
 //! An SQL statement with its parameters.
 
-use numax_sql::Value;
+use numax_sql::{Answer, Value};
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+/// Bytes of the largest result that gets a digest. Every query of a GET request pays for hashing them.
+const MAX_DIGESTED: usize = 16 << 10;
 
 /// The text and parameters of one query.
 #[derive(Debug)]
@@ -18,6 +22,17 @@ impl Statement {
     /// The memory that a parameter or a cell of a result takes.
     pub(crate) fn value_bytes(value: &Value) -> usize {
         size_of::<Value>() + identity(value).2.len()
+    }
+
+    /// A hash of the rows of a result, unless they are too large.
+    pub(crate) fn digest(answer: &Answer) -> Option<u64> {
+        let cells = || answer.rows.iter().flatten();
+        if cells().map(Statement::value_bytes).sum::<usize>() > MAX_DIGESTED {
+            return None;
+        }
+        let mut hasher = DefaultHasher::new();
+        cells().for_each(|cell| identity(cell).hash(&mut hasher));
+        Some(hasher.finish())
     }
 }
 
@@ -41,8 +56,8 @@ impl PartialEq for Statement {
 
 impl Eq for Statement {}
 
-impl std::hash::Hash for Statement {
-    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
+impl Hash for Statement {
+    fn hash<H: Hasher>(&self, state: &mut H) {
         self.text.hash(state);
         self.parameters.iter().for_each(|value| identity(value).hash(state));
     }

@@ -2,10 +2,11 @@
 
 use super::{Answer, Failure, PREFIX};
 use crate::instance::Data;
+use crate::session::reads::Names;
 use crate::session::{Cost, Session, SessionError, fits};
 use bytes::Bytes;
 use numax_crdt::limits::MAX_VALUE;
-use numax_crdt::{Key, Range};
+use numax_crdt::{Key, Kind, Range};
 use numax_policy::Capability;
 use wasmtime_wasi::WasiView;
 use wasmtime_wasi::p2::bindings::random::insecure::Host as _;
@@ -68,6 +69,7 @@ impl Bucket {
     /// The sum of the increments that follow a write.
     pub(super) async fn added(&self, session: &mut Session, key: &str, id: Id) -> Result<i64, SessionError> {
         let counter = self.counter(key, id)?;
+        session.live.record(|reads| reads.add(Kind::PnCounter, Names::one(counter.as_bytes()), Names::ALL));
         session.step(|d| d.as_system(|d| d.pn_counter_value(&counter))).await
     }
 
@@ -77,6 +79,7 @@ impl Bucket {
         key: &str,
     ) -> Result<Option<Entry>, SessionError> {
         self.access(session, key, Cost::Free)?;
+        session.live.record(|reads| reads.add(Kind::Map, Names::one(self.map.as_bytes()), Names::one(key)));
         let field = session.step(|d| d.as_system(|d| d.map_get(&self.map, key.as_bytes()))).await?;
         let Some(field) = field else { return Ok(None) };
         let damaged = || SessionError::Unavailable(format!("the value of {key:?} is damaged; set it again"));
@@ -151,6 +154,7 @@ impl Bucket {
         after: Option<String>,
     ) -> Answer<(Vec<String>, Option<String>)> {
         self.access(session, after.as_deref().unwrap_or_default(), Cost::Free)?;
+        session.live.record(|reads| reads.add(Kind::Map, Names::one(self.map.as_bytes()), Names::ALL));
         let rest = after.map_or_else(Range::default, |after| Range::default().behind(&Bytes::from(after)));
         let page = session.step(|d| d.as_system(|d| d.map_entries(&self.map, &rest, PAGE))).await?;
         let text = |key: Bytes| String::from_utf8(key.into()).ok();

@@ -13,6 +13,7 @@ use crate::gate::{Gate, Tag};
 use crate::instance::Data;
 use crate::module::{Http, Module};
 use crate::runtime::{Runtime, Slot, begin_call, classify, with_stderr};
+use crate::session::live::DiscardWrites;
 use http::{Method, Request, Response};
 use numax_crdt::Dot;
 use numax_http::Client;
@@ -234,6 +235,7 @@ impl Instance {
         };
         // Returning is a commit point.
         store.data_mut().session.commit().await?;
+        store.data_mut().session.discards_writes = false;
         store.data_mut().session.end_uploads().await;
         Ok(has_succeeded && store.data().outputs.bodies.is_empty())
     }
@@ -257,6 +259,7 @@ fn begin_request(
     offers.begin_request();
     data.outputs.is_head = request.method() == Method::HEAD;
     data.session.client = Some(client.address.ip());
+    data.session.discards_writes = request.extensions().get::<DiscardWrites>().is_some();
     data.session.first_claim = request.extensions().get().cloned();
     move |mut response: GuestResponse| {
         if let (Some(plan), Ok(response)) = (live.finish(), &mut response) {

@@ -1,7 +1,11 @@
 //! The task of one live connection. Rare steps are boxed, so that an idle task stays small.
+//!
+//! A change of anything that the handler has read raises the connection's [`Doubt`]. Messages in both directions then wait for a
+//! check. It began after they were read, so it covers them even if the doubt is raised again meanwhile. A value that never stops
+//! changing therefore delays a connection, but neither stops it nor lets anything through unchecked.
 
 use super::guest::Guest;
-use crate::live::{Close, Editor, Follower, Hub, Transport, Watches};
+use crate::live::{Backlog, Cause, Close, Doubt, Editor, Follower, Hub, Transport, Watches};
 use crate::serve::instances::InstancePool;
 use crate::session::live::Plan;
 use bytes::Bytes;
@@ -11,7 +15,6 @@ use std::convert::Infallible;
 use std::pin::pin;
 use std::sync::{Arc, LazyLock, Weak};
 use std::time::Duration;
-use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -38,8 +41,11 @@ pub(super) struct Connection {
     failed_rechecks: u8,
     /// Runs beside the connection, so that a slow guest or backend does not hold up its data.
     routine_recheck: Option<AbortOnDropHandle<Result<Option<Plan>, Close>>>,
-    recheck_now: Arc<Notify>,
     watched: Watches,
+    /// The earliest time for the next check that a change causes.
+    check_at: Instant,
+    /// The client's messages that wait for that check.
+    unchecked: Backlog<Bytes>,
 }
 
 enum Role {
@@ -58,8 +64,9 @@ impl Connection {
             recheck_at,
             failed_rechecks: 0,
             routine_recheck: None,
-            recheck_now: Arc::default(),
             watched: Watches::default(),
+            check_at: Instant::now(),
+            unchecked: Backlog::new(),
         }
     }
 
@@ -72,32 +79,36 @@ impl Connection {
     ) -> Result<Infallible, Close> {
         let mut reloads = self.guest.worker.routes.changes();
         let mut role = Box::pin(self.open(client, body, last_id)).await?;
+        let doubt = client.doubt.clone();
         let mut timer = pin!(sleep_until(self.deadline(client)));
         loop {
+            let has_room = !client.is_full() && !self.unchecked.is_full();
             tokio::select! {
                 // Revoked access takes effect before more data is sent.
                 biased;
-                () = self.recheck_now.notified() => Box::pin(self.recheck(&mut role, client, 0)).await?,
-                Ok(()) = reloads.changed() => self.notice_reload()?,
+                () = doubt.raised() => {}
+                Ok(()) = reloads.changed() => self.notice_reload(&doubt)?,
                 Some(ended) = OptionFuture::from(self.routine_recheck.as_mut()) => {
                     self.routine_recheck = None;
                     Box::pin(self.apply(ended.unwrap_or(Ok(None))?, &mut role, client, MAX_RETRIES)).await?;
-                }
-                () = &mut timer => {
-                    if self.recheck_at <= Instant::now() {
-                        self.routine_recheck = Some(AbortOnDropHandle::new(tokio::spawn(self.ask_guest())));
-                    }
-                    if client.last_sent.elapsed() >= KEEP_ALIVE {
-                        Box::pin(client.keep_alive(self.plan.edit.is_some())).await?;
+                    // A table may have changed while the guest ran, and was then checked with the previous queries.
+                    if !self.plan.reads.queries.is_empty() {
+                        doubt.raise(Cause::Tables);
                     }
                 }
-                message = role.wait(client) => {
-                    match (message?, &mut role) {
-                        (Some(message), role) => Box::pin(self.receive(role, message, client)).await?,
-                        (None, Role::Follower(follower)) => follower.send_next(&self.hub, &self.plan, client).await?,
-                        (None, Role::Editor(editor)) => editor.send_next(&self.hub, client).await?,
+                () = &mut timer => Box::pin(self.do_what_is_due(&mut role, client)).await?,
+                message = role.wait(client), if has_room => {
+                    match (message, &mut role) {
+                        (Err(close), role) => return Box::pin(self.end(close, role, client)).await,
+                        (Ok(Some(message)), _) if doubt.is_raised() => self.postpone(message)?,
+                        (Ok(Some(message)), role) => Box::pin(self.receive(role, message, client)).await?,
+                        (Ok(None), Role::Follower(follower)) => follower.send_next(&self.hub, &self.plan, client).await?,
+                        (Ok(None), Role::Editor(editor)) => editor.send_next(&self.hub, client).await?,
                     }
-                    continue;
+                    // A new token can have moved the expiry.
+                    if self.plan.reads.expires.is_none() {
+                        continue;
+                    }
                 }
             }
             timer.as_mut().reset(self.deadline(client));
@@ -110,22 +121,89 @@ impl Connection {
         body: Bytes,
         last_id: Option<String>,
     ) -> Result<Role, Close> {
-        self.notice_reload()?;
-        self.watch().await?;
-        if let Some(edit) = &self.plan.edit {
-            return Editor::join(&self.hub, edit.clone(), client).await.map(Role::Editor);
-        }
-        if !body.is_empty() {
-            client.send_body(body).await?;
-        }
-        Follower::new(&self.hub, &self.plan, last_id.as_deref()).await.map(Role::Follower)
+        self.notice_reload(&client.doubt)?;
+        self.hub.watch(&mut self.watched, &self.plan.reads, &client.doubt).await?;
+        let mut role = match &self.plan.edit {
+            Some(edit) => Role::Editor(Editor::join(&self.hub, edit.clone(), client).await?),
+            None => {
+                if !body.is_empty() {
+                    client.send_body(body).await?;
+                }
+                Role::Follower(Follower::new(&self.hub, &self.plan, last_id.as_deref()).await?)
+            }
+        };
+        // This check does not count, so that many new connections do not delay each other's data.
+        self.check(&mut role, client).await?;
+        Ok(role)
     }
 
     /// Keep-alives are due at whole seconds, so that one wake-up serves many connections.
     fn deadline(&self, client: &Transport) -> Instant {
         static EPOCH: LazyLock<Instant> = LazyLock::new(Instant::now);
         let seconds = (client.last_sent + KEEP_ALIVE).duration_since(*EPOCH).as_secs() + 1;
-        self.recheck_at.min(*EPOCH + Duration::from_secs(seconds))
+        let routine = self.recheck_at.min(*EPOCH + Duration::from_secs(seconds));
+        let check = client.doubt.is_raised().then_some(self.check_at);
+        let expiry = self.plan.reads.expires.map(Instant::from_std);
+        check.into_iter().chain(expiry).fold(routine, Instant::min)
+    }
+
+    async fn do_what_is_due(&mut self, role: &mut Role, client: &mut Transport) -> Result<(), Close> {
+        let now = Instant::now();
+        if self.plan.reads.expires.take_if(|expires| *expires <= now.into_std()).is_some() {
+            client.doubt.raise(Cause::Values);
+        }
+        if self.check_at <= now
+            && let Some(checked) = self.check(role, client).await?
+        {
+            self.check_at = self.hub.count_check(&self.plan.reads, checked);
+        }
+        if self.recheck_at <= Instant::now() {
+            self.routine_recheck = Some(AbortOnDropHandle::new(tokio::spawn(self.ask_guest(false))));
+        }
+        if client.last_sent.elapsed() >= KEEP_ALIVE {
+            client.keep_alive(self.plan.edit.is_some()).await?;
+        }
+        Ok(())
+    }
+
+    /// Confirms the access if it is in doubt, and then passes on the messages that have waited. Returns what it had to check.
+    async fn check(&mut self, role: &mut Role, client: &mut Transport) -> Result<Option<Cause>, Close> {
+        let Some(mut cause) = client.doubt.take() else { return Ok(None) };
+        if cause == Cause::Values || !self.hub.has_same_results(&self.plan.reads).await {
+            cause = Cause::Values;
+            // It takes the place of a routine recheck that is still running.
+            let discards_writes = self.routine_recheck.is_none();
+            let plan = self.ask_guest(discards_writes).await?;
+            self.apply(plan, role, client, 0).await?;
+        }
+        let released = client.release().await;
+        for message in self.unchecked.take() {
+            self.receive(role, message, client).await?;
+        }
+        match role {
+            Role::Editor(editor) => editor.drain_if_gone(released, &self.hub, client).await?,
+            Role::Follower(_) => released?,
+        }
+        Ok(Some(cause))
+    }
+
+    fn postpone(&mut self, message: Bytes) -> Result<(), Close> {
+        let bytes = message.len();
+        self.unchecked.push(self.hub.counted(message)?, bytes);
+        Ok(())
+    }
+
+    /// Handles the last messages of a client that has left.
+    async fn end(
+        &mut self,
+        close: Close,
+        role: &mut Role,
+        client: &mut Transport,
+    ) -> Result<Infallible, Close> {
+        if !self.unchecked.is_empty() {
+            self.check(role, client).await?;
+        }
+        Err(close)
     }
 
     async fn receive(
@@ -138,7 +216,8 @@ impl Connection {
             && let Ok(Request::Token(token)) = Request::decode(&message)
         {
             self.guest.set_token(&token)?;
-            return self.recheck(role, client, MAX_RETRIES).await;
+            let plan = self.ask_guest(false).await?;
+            return self.apply(plan, role, client, MAX_RETRIES).await;
         }
         match role {
             Role::Editor(editor) => editor.receive(&self.hub, message, client).await,
@@ -149,7 +228,7 @@ impl Connection {
         }
     }
 
-    fn notice_reload(&mut self) -> Result<(), Close> {
+    fn notice_reload(&mut self, doubt: &Doubt) -> Result<(), Close> {
         let latest = self.guest.version()?;
         self.hub.set_grant(latest.module.grant());
         if self.version.as_ptr() != Arc::as_ptr(&latest) {
@@ -158,35 +237,28 @@ impl Connection {
             let delay = RELOAD_SPREAD.mul_f64(connections * rand::random::<f64>());
             self.recheck_at = self.recheck_at.min(Instant::now() + delay);
             if !self.plan.is_allowed(latest.module.grant().policy()) {
-                self.recheck_now.notify_one();
+                doubt.raise(Cause::Values);
             }
         }
         Ok(())
     }
 
-    async fn watch(&mut self) -> Result<(), Close> {
-        self.watched = self.hub.watch(&self.plan, &self.recheck_now).await?;
-        // A value may have changed after the guest read it, and before it was watched.
-        if !self.plan.recheck.is_empty() {
-            self.recheck_now.notify_one();
-        }
-        Ok(())
-    }
-
     /// Repeats the request. A routine recheck that is still running is outdated by that.
-    fn ask_guest(&mut self) -> impl Future<Output = Result<Option<Plan>, Close>> + use<> {
-        (self.routine_recheck, self.recheck_at) = (None, Instant::now() + RECHECK_INTERVAL);
-        let (guest, hub) = (self.guest.clone(), self.hub.clone());
+    fn ask_guest(
+        &mut self,
+        discards_writes: bool,
+    ) -> impl Future<Output = Result<Option<Plan>, Close>> + use<> {
+        self.routine_recheck = None;
+        // A handler may extend its session, which only a request that keeps its writes does.
+        if !discards_writes {
+            self.recheck_at = Instant::now() + RECHECK_INTERVAL;
+        }
+        let guest = self.guest.clone();
+        let hub = self.hub.clone();
         async move {
             let _permit = hub.recheck_permits.acquire().await;
-            guest.recheck().await
+            guest.recheck(discards_writes).await
         }
-    }
-
-    /// Sends and accepts no data until the guest has responded.
-    async fn recheck(&mut self, role: &mut Role, client: &mut Transport, retries: u8) -> Result<(), Close> {
-        let plan = self.ask_guest().await?;
-        self.apply(plan, role, client, retries).await
     }
 
     async fn apply(
@@ -218,10 +290,8 @@ impl Connection {
             }
             _ => {}
         }
-        if std::mem::replace(&mut self.plan, plan).recheck != self.plan.recheck {
-            self.watch().await?;
-        }
-        Ok(())
+        self.plan = plan;
+        Ok(self.hub.watch(&mut self.watched, &self.plan.reads, &client.doubt).await?)
     }
 }
 

@@ -9,7 +9,7 @@ use crate::serve::kept::Holding;
 use crate::serve::reply::{body_of, forbidden};
 use crate::serve::router::climbs;
 use crate::serve::routes::Routes;
-use crate::session::live::Plan;
+use crate::session::live::{DiscardWrites, Plan};
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONNECTION, CONTENT_LENGTH, TRANSFER_ENCODING, UPGRADE};
 use http::request::Parts;
@@ -156,8 +156,11 @@ impl Guest {
     }
 
     /// Repeats the GET request. Returns None if the guest cannot decide now.
-    pub(super) async fn recheck(&self) -> Result<Option<Plan>, Close> {
-        let (pool, request) = self.route()?;
+    pub(super) async fn recheck(&self, discards_writes: bool) -> Result<Option<Plan>, Close> {
+        let (pool, mut request) = self.route()?;
+        if discards_writes {
+            request.extensions_mut().insert(DiscardWrites);
+        }
         let (mut head, body) = self.get(&pool, request).await.into_parts();
         // Dropping the body early would cancel the guest.
         read_body(body).await;

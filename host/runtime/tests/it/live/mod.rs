@@ -6,3 +6,4 @@ mod editors;
 mod feeds;
 mod presence;
 mod queries;
+mod reads;

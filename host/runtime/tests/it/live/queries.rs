@@ -172,7 +172,7 @@ async fn a_connection_ends_when_its_session_is_removed_or_expires() {
     let mut client = open(&server, "session?extend", "").await.ready().await;
     told!(&server, ["expiring.remove", "session"] => null);
     assert_eq!(client.closed().await.0, 4401);
-    assert_eq!(node.counter("extended"), 2, "the request, and its repetition after the connection opened");
+    assert_eq!(node.counter("extended"), 1, "a check that a change has caused keeps no writes");
 
     log_in(&server, 600_000).await;
     let mut client = open(&server, "session", "").await.ready().await;

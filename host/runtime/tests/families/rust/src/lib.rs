@@ -11,7 +11,6 @@ use serde_json::Value;
 numax::on!(http => handle, job(play::jobs::MAIL) => play::jobs::deliver);
 
 fn hold(path: &str) -> Result {
-    live::recheck(Set("banned"), Some("ada"))?;
     if path == "/live/fragile" && Set("banned").contains("ada")? {
         return Ok((500, "no such user").into_response());
     }
@@ -28,7 +27,7 @@ fn hold(path: &str) -> Result {
         }
         _ => {
             follow(Maps("live:"))?;
-            live::listen("chat.*", true)?;
+            live::listen_pattern("chat.*", true)?;
         }
     }
     let mut response = (if Set("banned").contains("ada")? { 403 } else { 200 }, "rust").into_response();
@@ -55,6 +54,30 @@ fn follow_queries(request: &Request) -> Result {
     Ok("rust".into_response())
 }
 
+/// A feed of `live:*` whose access depends on one kind of read. Each run makes one query, by which tests count the runs.
+fn follow_if(read: &str) -> Result {
+    let bans = sql::rows("SELECT id FROM notes WHERE title = 'ban'", ())?;
+    let is_allowed = match read {
+        "entry" => Set("members").contains("ada")?,
+        "listing" => Maps("ban:").keys(..).next().is_none(),
+        "many" => (0..300).map(|n| Counter(&format!("ban:{n}")).get()).sum::<numax::Result<u64>>()? == 0,
+        "local" => !numax::local::contains("closed")?,
+        "named" => live::recheck(Set("members"), Some("ada")).map(|()| true)?,
+        "ticket" => {
+            let has_ticket = Set("members").contains("ada")?;
+            Set("members").remove("ada")?;
+            has_ticket
+        }
+        "visits" => {
+            Counter("visits").increment(1)?;
+            Counter("visits").get()? < 1_000_000
+        }
+        _ => true,
+    };
+    follow(Maps("live:"))?;
+    Ok((if is_allowed && bans.rows.is_empty() { 200 } else { 403 }, "rust").into_response())
+}
+
 /// A feed that needs a session, and extends it with `?extend`. Its query has the counter `n` as its parameter.
 fn follow_in_session(request: &Request) -> Result {
     let user = expiring::get("session")?.ok_or(HttpError(401, "log in"))?;
@@ -62,8 +85,6 @@ fn follow_in_session(request: &Request) -> Result {
         expiring::set("session", &*user.text(), std::time::Duration::from_secs(600))?;
         Counter("extended").increment(1)?;
     }
-    live::recheck(expiring::Key("session"), None)?;
-    live::recheck(Counter("n"), None)?;
     sql::follow("SELECT ? / 10 AS tens", (Counter("n").get()?,))?;
     Ok("rust".into_response())
 }
@@ -117,6 +138,7 @@ fn handle(request: Request) -> Result {
         ["GET", "stream", key] => return stream(key),
         ["GET", "token"] => return with_token(&request),
         ["GET", "live", "sql"] => return follow_queries(&request),
+        ["GET", "live", "if", read] => return follow_if(read),
         ["GET", "live", "session"] => return follow_in_session(&request),
         [_, "query", how] => {
             let (statement, value) = (request.query::<String>("q")?, request.query::<String>("p")?);
