@@ -28,7 +28,7 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
     let mesh = Mesh::with_flags(product, "claims", 3, &flags)?;
     let (time, mut claims, mut writes) = (Duration::from_secs(seconds), Vec::new(), Vec::new());
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-        wait_for_voters(&mesh).await?;
+        mesh.wait_until_served("/claim/first").await?;
         for _ in 0..rounds {
             writes.push(round(&mesh, "write", time).await?);
             claims.push(round(&mesh, "claim", time).await?);
@@ -40,17 +40,6 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
         Figure::new("claims", what, unit, &column(&claims), "fsync write, copies = 2", &column(&writes))
     };
     Ok(FIGURES.into_iter().enumerate().map(figure).collect())
-}
-
-async fn wait_for_voters(mesh: &Mesh) -> Result<()> {
-    let start = Instant::now();
-    for node in &mesh.nodes {
-        while Client::connect(node.address).await?.status("/claim/first").await? != 200 {
-            ensure!(start.elapsed() < Duration::from_secs(60), "the nodes cannot claim after a minute");
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-    }
-    Ok(())
 }
 
 async fn round(mesh: &Mesh, action: &'static str, time: Duration) -> Result<[f64; 4]> {

@@ -5,8 +5,8 @@ use crate::mesh::{Mesh, count};
 use crate::product::Product;
 use crate::report::Figure;
 use anyhow::{Result, bail, ensure};
-use numax_chaos::relay::{Links, Relay};
 use numax_harness::{Server, free_address};
+use numax_relay::{Links, Relay};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
@@ -106,14 +106,7 @@ fn start_alone(product: &Product, wasm: &std::path::Path) -> Result<Mesh> {
 }
 
 pub async fn wait_for_majority(mesh: &Mesh) -> Result<()> {
-    let start = Instant::now();
-    for node in &mesh.nodes {
-        while Client::connect(node.address).await?.status("/lock/first").await? != 200 {
-            ensure!(start.elapsed() < TIMEOUT, "the nodes cannot lock after {TIMEOUT:?}");
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-    }
-    Ok(())
+    mesh.wait_until_served("/lock/first").await
 }
 
 /// Runs the sides in turns, and then verifies their counts.

@@ -5,7 +5,7 @@ use crate::http;
 use crate::product::Product;
 use crate::report::Figure;
 use anyhow::{Result, ensure};
-use numax_harness::{Server, free_address};
+use numax_harness::{PATIENCE, Server, free_address, retry};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -67,11 +67,7 @@ impl Node {
         let mut command = product.node(home);
         command.args(["--http", &address.to_string(), "--api-listen", &api.to_string()]);
         let node = Self { server: Server::start(command.env("NX_API_TOKEN", TOKEN), address, None)?, api };
-        let began = Instant::now();
-        while let Err(error) = node.time("ready", 1) {
-            ensure!(began.elapsed() < Duration::from_secs(120), "the node is not ready: {error}");
-            std::thread::sleep(Duration::from_millis(50));
-        }
+        retry(PATIENCE, || node.time("ready", 1))?;
         Ok(node)
     }
 

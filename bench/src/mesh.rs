@@ -3,8 +3,9 @@
 use crate::client::Client;
 use crate::product::Product;
 use anyhow::{Result, ensure};
-use numax_chaos::relay::Relay;
-use numax_harness::{Server, free_address, reserve_address};
+use numax_harness::nonblocking::retry;
+use numax_harness::{PATIENCE, Server, free_address, reserve_address};
+use numax_relay::Relay;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
@@ -83,6 +84,19 @@ impl Mesh {
             nodes.push(Server::start(&mut command, address, None)?);
         }
         Ok(Self { nodes, home })
+    }
+
+    /// Waits until every node responds to a path with 200.
+    pub async fn wait_until_served(&self, path: &str) -> Result<()> {
+        for node in &self.nodes {
+            let attempt = async || {
+                let status = Client::connect(node.address).await?.status(path).await?;
+                ensure!(status == 200, "{path} gets {status}");
+                Ok(())
+            };
+            retry(PATIENCE, attempt).await?;
+        }
+        Ok(())
     }
 
     /// Waits until every node has so many turns.

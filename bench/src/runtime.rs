@@ -4,11 +4,11 @@ use crate::http::{measure, numax};
 use crate::product::Product;
 use crate::report::Figure;
 use crate::start::millis;
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use numax_harness::{Process, Server, free_address};
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Modules over which the memory of one is averaged.
 const IDLE: usize = 100;
@@ -73,15 +73,10 @@ fn resident(product: &Product, home: &Path, wasm: &Path, count: usize) -> Result
     std::fs::write(&log, "")?;
     let mut command = product.node(home);
     command.args(["--data", &format!("idle-{count}"), "--config"]).arg(config);
-    let (node, start) = (Process::start(&mut command, Some(&log))?, Instant::now());
-    loop {
-        let said = std::fs::read_to_string(&log)?;
-        if said.matches("has begun").count() >= count {
-            // The threads that have loaded them end after 10 s.
-            std::thread::sleep(Duration::from_secs(12));
-            return node.anonymous_kib();
-        }
-        ensure!(start.elapsed() < Duration::from_secs(60), "the modules do not begin:\n{said}");
-        std::thread::sleep(Duration::from_millis(100));
-    }
+    let mut node = Process::start(&mut command, Some(&log))?;
+    let count_begun = || std::fs::read_to_string(&log).unwrap_or_default().matches("has begun").count();
+    node.wait_until_ready(Some(&log), || count_begun() >= count)?;
+    // The threads that have loaded them end after 10 s.
+    std::thread::sleep(Duration::from_secs(12));
+    node.anonymous_kib()
 }

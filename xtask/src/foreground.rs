@@ -1,13 +1,11 @@
 //! `numax dev` or `numax run` as in a terminal: what it says is read, and keys are pressed.
 
 use anyhow::{Context, Result, bail};
+use numax_harness::PATIENCE;
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
-use std::time::{Duration, Instant};
-
-/// How long anything may take: a first build fetches tools and compiles an interpreter.
-pub const PATIENCE: Duration = Duration::from_secs(300);
+use std::time::Instant;
 
 /// A program that runs until this is dropped.
 pub struct Foreground {
@@ -70,19 +68,4 @@ impl Drop for Foreground {
     fn drop(&mut self) {
         self.stop();
     }
-}
-
-/// A client for which any status is an answer.
-pub fn client() -> ureq::Agent {
-    ureq::Agent::config_builder().http_status_as_error(false).timeout_global(Some(PATIENCE)).build().into()
-}
-
-/// Status and body of the answer to a request.
-pub fn ask(method: &str, url: &str, body: &str) -> Result<(u16, String)> {
-    let request = ureq::http::Request::builder().method(method).uri(url);
-    let mut answer = match method {
-        "GET" => client().run(request.body(())?),
-        _ => client().run(request.body(body)?),
-    }?;
-    Ok((answer.status().as_u16(), answer.body_mut().read_to_string()?))
 }

@@ -3,10 +3,12 @@
 //! The program is installed by the README's line and starts with an empty cache. What cargo and npm have fetched stays.
 
 use crate::dist::{self, mirror};
-use crate::foreground::{Foreground, ask, client};
+use crate::foreground::Foreground;
 use crate::setup::Language;
 use crate::shell;
 use anyhow::{Context, Result, ensure};
+use numax_harness::http::{ask, client};
+use numax_harness::{AGREE, PATIENCE, State, wait_until};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -65,15 +67,9 @@ fn median(rounds: u32, round: impl FnMut(u32) -> Result<Duration>) -> Result<Dur
 
 /// Asks until the answer has these words: a save may be seen as two changes, of which the first is an empty file.
 fn expect(url: &str, words: &str) -> Result<()> {
-    let began = Instant::now();
-    loop {
-        let (_, body) = ask("GET", url, "")?;
-        if body.contains(words) {
-            return Ok(());
-        }
-        ensure!(began.elapsed() < crate::cluster::AGREE, "{url} answers {body:?}, not {words:?}");
-        thread::sleep(Duration::from_millis(5));
-    }
+    wait_until(&format!("{url} responds with {words:?}"), AGREE, || {
+        Ok(ask("GET", url, "")?.body.contains(words))
+    })
 }
 
 struct Author<'a> {
@@ -116,7 +112,7 @@ impl Author<'_> {
         let (code, page) = (fs::read_to_string(folder.join(source))?, folder.join("public/index.html"));
         let edit = median(options.rounds, |round| {
             // Each version keeps its items under another key, so an answer without the last item is the new version's.
-            client().put(format!("{url}/items/old")).send_empty()?;
+            client(PATIENCE).put(format!("{url}/items/old")).send_empty()?;
             let began = Instant::now();
             fs::write(folder.join(source), code.replace(":items", &format!(":items-{round}")))?;
             dev.says("runs after")?;
@@ -158,7 +154,7 @@ impl Author<'_> {
         let module = example.file_name().unwrap_or_default();
         let ((_node, url), stop, began) = (self.node(&wasm)?, AtomicBool::new(false), Instant::now());
         let visit = || {
-            let (client, mut good, mut failed) = (client(), 0_u64, 0_u64);
+            let (client, mut good, mut failed) = (client(PATIENCE), 0_u64, 0_u64);
             while !stop.load(Ordering::Relaxed) {
                 let answer = client.post(format!("{url}/visits")).send_empty();
                 match answer
@@ -182,7 +178,7 @@ impl Author<'_> {
             let counts = clients.into_iter().map(|client| client.join().unwrap_or((0, 1)));
             reloaded.map(|()| counts.fold((0, 0), |all, one| (all.0 + one.0, all.1 + one.1)))
         })?;
-        let counted = crate::cluster::State::read(client().get(&url).call()?)?.visits;
+        let counted = State::read(client(PATIENCE).get(&url).call()?)?.visits;
         println!(
             "{name:<11}{count} reloads in {:.0} s under {CONNECTIONS} connections: {good} requests, {failed} failed, {} operations lost   bar 0, 0{}",
             began.elapsed().as_secs_f64(),

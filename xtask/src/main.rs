@@ -1,12 +1,10 @@
 //! `cargo xtask …`: everything that a contributor or CI runs.
 //!
-//! This crate drives the product from outside, as processes and over sockets, and links none of it: what it shows is what
-//! a user gets. `demo` is the product's main job; `test` is the gate in front of every change.
+//! This crate drives the product from outside, as processes and over sockets, and links only its packet relay: what it
+//! shows is what a user gets. `demo` is the product's main job; `test` is the gate in front of every change.
 
 mod bench_apps;
 mod bench_todo;
-mod chaos;
-mod cluster;
 #[cfg(test)]
 mod cycles;
 mod demo;
@@ -29,11 +27,12 @@ mod live;
 mod others;
 mod product;
 mod profile;
+mod random;
 mod release;
 mod setup;
 mod shell;
 mod skips;
-mod small_disk;
+mod soak;
 mod statistics;
 mod test;
 mod tier;
@@ -42,6 +41,7 @@ mod upgrade;
 mod workload;
 
 use clap::{Parser, Subcommand};
+use numax_harness as cluster;
 use std::process::ExitCode;
 
 /// Everything that a contributor runs.
@@ -58,10 +58,8 @@ enum Command {
     Demo(demo::Options),
     /// Run the linters and the everyday tests of all languages. `--full` runs the long tests.
     Test(test::Options),
-    /// Real nodes under faults, with clients that check what they are told.
-    Chaos(chaos::Options),
     /// Run a cluster under load and faults for a long time, and check for lost writes and leaks.
-    Soak(chaos::soak::Options),
+    Soak(soak::Options),
     /// Run random sequences of what the guides tell operators to do, and check that nothing is lost.
     Drill(drill::Options),
     /// Run `numax chaos` on apps with planted bugs and on correct ones, and compare the verdicts.
@@ -141,8 +139,7 @@ fn run(command: Command) -> anyhow::Result<()> {
     match command {
         Command::Demo(options) => demo::run(&options),
         Command::Test(options) => test::run(&options),
-        Command::Chaos(options) => chaos::run(&options),
-        Command::Soak(options) => chaos::soak::run(&options),
+        Command::Soak(options) => soak::run(&options),
         Command::Drill(options) => drill::run(&options),
         Command::Faults(options) => faults::run(&options),
         Command::Jobs(options) => job_runs::run(&options),

@@ -1,9 +1,8 @@
 //! The workload of the regression gate and the profilers: three nodes on loopback that run `bench/guests/turns`.
 
-use crate::cluster::{AGREE, Node};
 use crate::statistics::p99;
 use anyhow::{Context, Result, ensure};
-use numax_harness::load;
+use numax_harness::{AGREE, Node, load};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -34,8 +33,7 @@ impl Workload {
         let mut peers = Vec::new();
         for node in &mut nodes {
             node.join(&peers);
-            node.start()?;
-            node.ready()?;
+            node.launch()?;
             peers.push(node.cluster);
         }
         // With a global timeout, ureq would start a resolver thread for each request.

@@ -2,6 +2,7 @@
 //!
 //! One thread drives all connections. With a thread for each, every response would cost a context switch.
 
+use crate::http::request;
 use anyhow::{Context, Result, bail, ensure};
 use mio::net::TcpStream;
 use mio::{Events, Interest, Poll, Token};
@@ -20,13 +21,6 @@ pub struct Requests<'a> {
     pub next: &'a dyn Fn() -> String,
     /// Whether each request gets a new connection.
     pub reconnects: bool,
-}
-
-/// The text of a request. `line` is like `GET /`, and each of the `headers` ends with CRLF.
-#[must_use]
-pub fn request(line: &str, headers: &str, body: &str) -> String {
-    let length = if body.is_empty() { String::new() } else { format!("content-length: {}\r\n", body.len()) };
-    format!("{line} HTTP/1.1\r\nhost: bench\r\n{headers}{length}\r\n{body}")
 }
 
 /// Repeats a request such as `GET /` to each server for some time, and returns the number of responses.

@@ -1,15 +1,11 @@
 //! A child process, its log, and the CPU time and memory that it uses. The measurements need Linux.
 
-use anyhow::{Context, Result, bail};
+use crate::{PATIENCE, wait_until};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use std::collections::HashMap;
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
-
-/// How long a server may take to start. Compiling the interpreter in a JavaScript or Python guest takes a minute.
-const START_TIMEOUT: Duration = Duration::from_secs(300);
-const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// A child process that is killed when this value is dropped.
 pub struct Process(pub Child);
@@ -31,17 +27,25 @@ impl Process {
 
     /// Polls `is_ready`. Fails if the process exits first, or after five minutes. The error quotes the end of `log`.
     pub fn wait_until_ready(&mut self, log: Option<&Path>, mut is_ready: impl FnMut() -> bool) -> Result<()> {
-        let start = Instant::now();
-        let tail = || log.map(|log| format!("; its log:\n{}", log_tail(log))).unwrap_or_default();
-        while !is_ready() {
-            if let Some(status) = self.0.try_wait()? {
-                bail!("the process ended with {status} before it was ready{}", tail());
+        let waited = wait_until("the process is ready", PATIENCE, || {
+            if is_ready() {
+                return Ok(true);
             }
-            if start.elapsed() > START_TIMEOUT {
-                bail!("the process was not ready within {START_TIMEOUT:?}{}", tail());
+            match self.0.try_wait()? {
+                Some(status) => bail!("the process ended with {status} before it was ready"),
+                None => Ok(false),
             }
-            std::thread::sleep(POLL_INTERVAL);
-        }
+        });
+        waited.map_err(|error| match log {
+            Some(log) => anyhow!("{error}; its log:\n{}", log_tail(log)),
+            None => error,
+        })
+    }
+
+    /// Sends a signal such as `TERM`.
+    pub fn signal(&self, name: &str) -> Result<()> {
+        let status = Command::new("kill").args([format!("-{name}"), self.0.id().to_string()]).status()?;
+        ensure!(status.success(), "cannot send {name} to the process {}", self.0.id());
         Ok(())
     }
 

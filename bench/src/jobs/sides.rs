@@ -6,12 +6,13 @@ use crate::product::Product;
 use anyhow::{Context, Result, ensure};
 use http_body_util::BodyExt;
 use hyper::{Method, Request};
-use numax_harness::{Server, free_address};
+use numax_harness::nonblocking::retry;
+use numax_harness::{PATIENCE, Server, free_address};
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Jobs that run at once. The guest's policy has the same number.
 const CONCURRENCY: &str = "24";
@@ -38,11 +39,7 @@ impl Side {
         command.arg(wasm).args(["--data", "n0", "--durability", durability]).env("NX_API_TOKEN", TOKEN);
         command.args(["--http", &address.to_string(), "--api-listen", &api.to_string()]);
         let server = Server::start(&mut command, address, Some(&home.path().join("log")))?;
-        let began = Instant::now();
-        while let Err(error) = call_api(api, Method::GET, "ready").await {
-            ensure!(began.elapsed() < Duration::from_secs(120), "the node is not ready: {error}");
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+        retry(PATIENCE, async || call_api(api, Method::GET, "ready").await).await?;
         let side = Self { server, kind: Kind::Numax { api }, _home: home };
         side.pause().await?;
         Ok(side)

@@ -1,6 +1,6 @@
 //! A model of a network line: a rate, a queue in front of it, a delay and random loss.
 
-use numax_chaos::relay::Relay;
+use numax_relay::Relay;
 use std::time::{Duration, Instant};
 
 /// The bytes of a packet's IP and UDP headers.

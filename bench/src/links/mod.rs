@@ -9,7 +9,7 @@ use crate::product::Product;
 use crate::report::Figure;
 use anyhow::{Result, ensure};
 use line::Line;
-use numax_chaos::relay::Relay;
+use numax_relay::Relay;
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
 

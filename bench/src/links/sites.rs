@@ -7,7 +7,7 @@ use crate::mesh::Mesh;
 use crate::product::Product;
 use crate::report::Figure;
 use anyhow::{Context, Result, ensure};
-use numax_chaos::relay::Relay;
+use numax_relay::Relay;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;

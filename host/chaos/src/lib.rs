@@ -7,7 +7,7 @@
 //!
 //! - `schedule` turns a seed into faults. It is a pure function.
 //! - `proxy` spreads requests over the nodes, and injects the faults of requests.
-//! - [`relay`] carries the packets between nodes, and cuts or delays their links.
+//! - [`numax_relay`] carries the packets between nodes, and cuts or delays their links.
 //! - [`cluster`] starts, pauses and kills the nodes, and waits until they have recovered.
 //! - `load` runs the user's command once.
 //! - [`run()`] takes all of these through the phases of a test, and returns a [`Report`].
@@ -19,7 +19,6 @@
 pub mod cluster;
 mod load;
 mod proxy;
-pub mod relay;
 mod report;
 mod run;
 mod schedule;

@@ -6,6 +6,7 @@ use super::table;
 use crate::setup::{self, Language};
 use crate::{shell, skips, tools};
 use anyhow::{Context, Result, ensure};
+use numax_harness::http;
 use numax_harness::load::{self, Requests};
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader};
@@ -42,12 +43,12 @@ pub fn run(numax: &Path, plan: &Plan) -> Result<()> {
     ensure!(got == expected, "the lists differ\nFlask: {expected}\nnumax: {got}");
 
     // The app's list is a live query. Its client leaves once it has the first result.
-    let get = || load::request("GET /events", "", "");
+    let get = || http::request("GET /events", "", "");
     let lists = plan.measure_each(&apps, &Requests { next: &get, reconnects: true })?;
     let codes = AtomicUsize::new(0);
     let hold = || {
         let code = codes.fetch_add(1, Ordering::Relaxed);
-        load::request(&format!("PUT /bookings/e{}/c{code}", LISTED + code % (EVENTS - LISTED)), "", BUYER)
+        http::request(&format!("PUT /bookings/e{}/c{code}", LISTED + code % (EVENTS - LISTED)), "", BUYER)
     };
     let holds = plan.measure_each(&apps, &Requests { next: &hold, reconnects: false })?;
     println!(

@@ -7,6 +7,7 @@ use crate::setup::{self, Language};
 use crate::{shell, skips};
 use anyhow::{Context, Result, ensure};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
+use numax_harness::http;
 use numax_harness::load::{self, Requests};
 use serde_json::{Value, json};
 use std::fs;
@@ -48,7 +49,7 @@ pub fn run(numax: &Path, plan: &Plan) -> Result<()> {
         ensure!(got == expected, "the responses to {path} differ\nNode.js: {expected}\nnumax:   {got}");
     }
     let signed_in = |line: &str, body: &str| {
-        let request = load::request(line, &format!("authorization: {authorization}\r\n"), body);
+        let request = http::request(line, &format!("authorization: {authorization}\r\n"), body);
         plan.measure_each(&apps, &Requests { next: &|| request.clone(), reconnects: false })
     };
     let (lists, own_lists) =

@@ -2,6 +2,7 @@
 
 use super::server::App;
 use anyhow::{Context, Result};
+use numax_harness::http;
 use numax_harness::load::{self, Requests};
 use std::time::{Duration, Instant};
 
@@ -36,7 +37,7 @@ pub struct Turn {
 impl Plan {
     /// Measures a request such as `GET /`. Returns the turns of each app, in the order of the rounds.
     pub fn measure(&self, apps: &[App], line: &str) -> Result<Vec<Vec<Turn>>> {
-        let request = load::request(line, "", "");
+        let request = http::request(line, "", "");
         self.measure_each(apps, &Requests { next: &|| request.clone(), reconnects: false })
     }
 

@@ -3,11 +3,10 @@
 use super::rounds::Plan;
 use super::server::{self, App};
 use super::table;
-use crate::cluster::State;
 use crate::setup::{self, Language};
 use crate::shell;
 use anyhow::{Context, Result, ensure};
-use numax_harness::load;
+use numax_harness::{State, load};
 use std::fs;
 use std::path::Path;
 use std::process::Command;

@@ -2,11 +2,10 @@
 
 mod stay;
 
-use crate::cluster::{Node, State, agree};
 use crate::setup::{self, Language};
 use crate::shell::{step, taken};
 use anyhow::{Result, bail};
-use std::net::SocketAddr;
+use numax_harness::{Node, State, agree, connect, launch_all};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -77,15 +76,10 @@ fn show(
     for (language, wasm) in guests {
         nodes.push(Node::new(numax, home, language.name(), wasm)?);
     }
-    let addresses: Vec<SocketAddr> = nodes.iter().map(|node| node.cluster).collect();
-    for node in &mut nodes {
-        let others: Vec<_> = addresses.iter().copied().filter(|address| *address != node.cluster).collect();
-        node.join(&others);
-    }
+    connect(&mut nodes);
     let link = stays.then(|| stay::add_dashboard(&mut nodes[0])).transpose()?;
     step(&format!("start {} nodes (the first time this compiles the guests)", nodes.len()), || {
-        nodes.iter_mut().try_for_each(Node::start)?;
-        nodes.iter_mut().try_for_each(Node::ready)
+        launch_all(&mut nodes)
     })?;
 
     let mut rows = Vec::new();
@@ -115,19 +109,13 @@ fn show(
         }
     }
     wanted.visits += 10 * u64::try_from(survivors.len())?;
-    step(&format!("restart node {name}"), || {
-        nodes[victim].start()?;
-        nodes[victim].ready()
-    })?;
+    step(&format!("restart node {name}"), || nodes[victim].launch())?;
     rows.push(row(&format!("{name} killed, the others go on, {name} restarted"), &nodes, &wanted)?);
 
     let (language, wasm) = &guests[0];
     let mut late = Node::new(numax, home, &format!("{}-late", language.name()), wasm)?;
-    late.join(&addresses[..1]);
-    step("start a late node that knows one address", || {
-        late.start()?;
-        late.ready()
-    })?;
+    late.join(&[nodes[0].cluster]);
+    step("start a late node that knows one address", || late.launch())?;
     nodes.push(late);
     rows.push(row("a late node receives everything", &nodes, &wanted)?);
     if let Some(late) = nodes.last() {

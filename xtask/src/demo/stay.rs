@@ -1,8 +1,8 @@
 //! `cargo xtask demo --stay`: keeps the demo's nodes busy, so that the dashboard has something to show.
 
-use crate::cluster::Node;
 use crate::shell;
 use anyhow::{Context, Result};
+use numax_harness::Node;
 use std::net::TcpListener;
 use std::path::Path;
 use std::sync::mpsc::{self, Receiver};
@@ -39,8 +39,7 @@ pub fn run(nodes: &mut [Node], link: &str) -> Result<()> {
         eprintln!("   node {}: killed", nodes[last].name);
         nodes[last].kill()?;
         goes_on = send_requests(&nodes[..last], DOWN, &enter);
-        nodes[last].start()?;
-        nodes[last].ready()?;
+        nodes[last].launch()?;
         eprintln!("   node {}: restarted", nodes[last].name);
     }
     Ok(())

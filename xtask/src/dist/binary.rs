@@ -1,8 +1,9 @@
 //! `cargo xtask binary`: the release executable for this machine. This part of a release also runs on macOS and Windows.
 
-use crate::foreground::{self, Foreground};
+use crate::foreground::Foreground;
 use crate::{setup, shell};
 use anyhow::{Context, Result, ensure};
+use numax_harness::http;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -106,9 +107,9 @@ pub fn serves_a_request(numax: &mut Command, guest: &Path) -> Result<()> {
     numax.args(["run", "app.wasm", "--http", "127.0.0.1:0", "--max-instances", "8"]);
     numax.current_dir(&home).env("XDG_CACHE_HOME", home.path().join("cache"));
     let mut node = Foreground::start(numax)?;
-    let response = node.url().and_then(|url| foreground::ask("POST", &format!("{url}/visits"), ""));
+    let response = node.url().and_then(|url| http::ask("POST", &format!("{url}/visits"), ""));
     node.kill()?;
-    let (status, body) = response?;
+    let http::Reply { status, body, .. } = response?;
     ensure!(status == 200 && body.contains(r#""visits":1"#), "got {status} {body}\n{}", node.stop());
     eprintln!("   POST /visits: {status} {}", body.trim());
     Ok(())

@@ -4,9 +4,9 @@ use super::Drill;
 use super::jobs::COMMITS;
 use super::model::{RELEASE, Values, now_ms};
 use super::nodes::Node;
-use super::script::poll;
 use super::writes::parse_export;
 use anyhow::{Context, Result, ensure};
+use numax_harness::retry;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ impl Drill {
         let members = Vec::from_iter(self.cluster.members.iter().copied());
         let names = Vec::from_iter(members.iter().map(Node::to_string));
         self.cluster.script.record(&format!("settle {}", names.join(" ")));
-        let values = poll(self.cluster.script.timeout(), || self.check_all(&members));
+        let values = retry(self.cluster.script.timeout(), || self.check_all(&members));
         self.cluster.check_processes()?;
         self.model.data.settle(&values?, now_ms());
         for node in members {

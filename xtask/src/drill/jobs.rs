@@ -6,10 +6,10 @@
 use super::Drill;
 use super::model::RELEASE;
 use super::nodes::Node;
-use super::script::poll;
 use crate::job_runs::app::check_no_rows;
 use crate::job_runs::tally::{self, Counters};
 use anyhow::{Context, Result, ensure};
+use numax_harness::retry;
 
 /// The prefix of the keys that jobs write. The model does not know them.
 pub const COMMITS: &str = "commits:";
@@ -46,7 +46,7 @@ impl Drill {
 
     /// Waits until no node stores a job, and exactly the enqueued jobs have committed.
     pub(super) fn await_jobs(&mut self) -> Result<Counters> {
-        poll(self.cluster.script.timeout(), || {
+        retry(self.cluster.script.timeout(), || {
             let mut all = Vec::new();
             for node in self.cluster.running() {
                 all.push(self.check_jobs(node).with_context(|| format!("on {node}"))?);

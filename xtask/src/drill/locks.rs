@@ -5,8 +5,8 @@
 
 use super::Drill;
 use super::nodes::Node;
-use super::script::poll;
 use anyhow::{Context, Result, ensure};
+use numax_harness::retry;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
@@ -54,7 +54,7 @@ impl Drill {
         let nodes = self.cluster.running();
         for name in NAMES {
             // The inner result is the oracle's, which must not be retried.
-            poll(self.cluster.script.timeout(), || match self.increment(&nodes, name) {
+            retry(self.cluster.script.timeout(), || match self.increment(&nodes, name) {
                 Ok(false) => anyhow::bail!("not every node can lock {name}"),
                 judged => Ok(judged),
             })??;

@@ -12,8 +12,8 @@ mod operations;
 mod script;
 mod writes;
 
-use crate::chaos::random::Random;
 use crate::jobs::{Job, Tally, run_all};
+use crate::random::Random;
 use crate::{setup, shell};
 use anyhow::{Context, Result};
 use model::Model;

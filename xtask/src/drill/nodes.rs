@@ -1,8 +1,8 @@
 //! The nodes of a drill: their datastores, addresses, settings and processes.
 
-use super::script::{Script, poll};
+use super::script::Script;
 use anyhow::{Context, Result, bail, ensure};
-use numax_harness::{Process, log_tail, reserve_address};
+use numax_harness::{Process, log_tail, reserve_address, retry};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -176,7 +176,7 @@ impl Cluster {
         let mut process = self.processes.remove(&node).with_context(|| format!("{node} is not running"))?;
         self.script.run(&format!("kill -{signal} $pid_{node}"))?;
         self.script.record(&format!("wait $pid_{node}"));
-        poll(self.script.timeout(), || {
+        retry(self.script.timeout(), || {
             process.0.try_wait()?.with_context(|| format!("{node} has not stopped"))
         })
     }

@@ -2,16 +2,14 @@
 //!
 //! Values that differ between runs, such as ids and times, are shell variables. So the script is the text that ran.
 
-use anyhow::{Context, Result, anyhow, ensure};
-use numax_harness::Process;
+use anyhow::{Context, Result, ensure};
+use numax_harness::{Process, retry};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::thread::sleep;
-use std::time::{Duration, Instant};
-
-const POLL: Duration = Duration::from_millis(250);
+use std::time::Duration;
 
 /// The start of the script, after the variables `NUMAX` and `GUEST`.
 const PRELUDE: &str = r#"cd "$(mktemp -d)" && echo "working in $PWD" || exit
@@ -136,7 +134,7 @@ impl Script {
     /// Repeats a line until it succeeds.
     pub fn wait_until(&mut self, line: &str) -> Result<()> {
         self.record(&format!("await {}", shlex::try_quote(line)?));
-        poll(self.timeout, || self.execute(line)?.require(line).map(drop))
+        retry(self.timeout, || self.execute(line)?.require(line).map(drop))
     }
 
     /// Starts a line in the background. [`Script::join`] waits for it.
@@ -191,19 +189,6 @@ impl Script {
         command.current_dir(&self.folder).envs(&self.variables);
         command.env("XDG_DATA_HOME", self.folder.join("user-data"));
         command
-    }
-}
-
-/// Repeats `condition` until it holds. After the timeout, returns its last error.
-pub fn poll<T>(timeout: Duration, mut condition: impl FnMut() -> Result<T>) -> Result<T> {
-    let start = Instant::now();
-    loop {
-        match condition() {
-            Ok(value) => return Ok(value),
-            Err(error) if start.elapsed() > timeout => return Err(anyhow!("after {timeout:?}, {error:#}")),
-            // A long wait polls less often, to leave the processor to the nodes.
-            Err(_) => sleep((start.elapsed() / 8).clamp(POLL / 2, POLL * 8)),
-        }
     }
 }
 

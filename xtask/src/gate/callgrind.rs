@@ -2,9 +2,9 @@
 //!
 //! Nothing is compiled into the node, so this works for old revisions and for stripped, static executables.
 
-use crate::cluster::Node;
 use crate::{shell, tools};
 use anyhow::{Context, Result, ensure};
+use numax_harness::Node;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::Write;
@@ -57,8 +57,7 @@ impl CountedNode {
         // Each slot of the instance pool takes 4 GiB of address space, of which valgrind has little.
         node.flag("--max-instances", 4);
         node.join(&[]);
-        node.start()?;
-        node.ready()?;
+        node.launch()?;
 
         let mut counted = Self { node, vgdb_prefix, timer_threads: BTreeSet::new(), last: Counters::new() };
         counted.timer_threads = counted.find_timer_threads()?;

@@ -146,7 +146,7 @@ pub fn print_table(comparisons: &[Comparison]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chaos::Random;
+    use crate::random::Random;
 
     const LATENCY: Metric =
         Metric { name: "latency", unit: "ms", higher_is_better: false, kind: Kind::Latency };

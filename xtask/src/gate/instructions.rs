@@ -2,14 +2,14 @@
 
 use super::callgrind::{self, CountedNode};
 use super::comparison::{Comparison, Kind, Metric, Verdict};
-use crate::cluster::{AGREE, Node};
 use crate::statistics::median;
 use crate::workload::OPERATIONS;
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, anyhow};
+use numax_harness::{AGREE, Node};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Sampling of a metric continues until it has a verdict. A busy machine needs more samples, because the node's periodic
 /// work is spread over fewer requests.
@@ -100,13 +100,8 @@ impl Side {
         peer.flag("--transport", "tcp");
         peer.flag("--copies", 2);
         peer.flag("--copies-wait", "60s");
-        peer.start()?;
-        peer.ready()?;
-        let start = Instant::now();
-        while self.get(peer.http, "/1").is_err() {
-            ensure!(start.elapsed() < CONNECT_TIMEOUT, "the peer did not connect; its log:\n{}", peer.tail());
-            thread::sleep(Duration::from_millis(100));
-        }
+        peer.launch()?;
+        peer.until("it has connected", CONNECT_TIMEOUT, || Ok(self.get(peer.http, "/1").is_ok()))?;
         (self.peer, self.overhead) = (Some(peer), 0.0);
         self.counted.set_counting(true)
     }

@@ -2,9 +2,8 @@
 
 use super::receiver::Receiver;
 use super::tally::Counters;
-use crate::cluster::{AGREE, Node};
-use crate::shell;
 use anyhow::{Context, Result, ensure};
+use numax_harness::{AGREE, Node};
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -110,17 +109,17 @@ pub fn stop(node: &mut Node) -> Result<()> {
 
 /// Runs a command on a node, and returns its output.
 pub fn numax(node: &Node, arguments: &[&str]) -> Result<String> {
-    shell::output(shell::program(&node.numax).args(arguments).arg("--data").arg(&node.data))
+    node.command(arguments)
 }
 
 fn counters(node: &Node) -> Result<Counters> {
-    Counters::parse(&numax(node, &["export", "--family", "counters"])?)
+    Counters::parse(&node.command(&["export", "--family", "counters"])?)
 }
 
 fn drained_counters(nodes: &[Node]) -> Result<Counters> {
     let mut all = Vec::new();
     for node in nodes {
-        let (listing, counters) = (numax(node, &["keys", "__nx/jobs"])?, counters(node)?);
+        let (listing, counters) = (node.command(&["keys", "__nx/jobs"])?, counters(node)?);
         check_no_rows(&listing, &counters).with_context(|| format!("on {}", node.name))?;
         all.push(counters);
     }

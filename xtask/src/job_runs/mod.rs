@@ -6,10 +6,10 @@ pub mod app;
 mod receiver;
 pub mod tally;
 
-use crate::cluster::{AGREE, Node};
 use crate::{setup, shell};
 use anyhow::{Context, Result, ensure};
 use app::App;
+use numax_harness::{AGREE, Node, connect, launch_all};
 use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -150,19 +150,13 @@ impl Cluster {
         let app = App::install(guest, home, "app.wasm".as_ref())?;
         let nodes = NAMES.iter().map(|name| Node::new(numax, home, name, &app.module));
         let mut nodes = nodes.collect::<Result<Vec<_>>>()?;
-        let addresses = Vec::from_iter(nodes.iter().map(|node| node.cluster));
+        connect(&mut nodes);
         for node in &mut nodes {
-            node.join(&Vec::from_iter(addresses.iter().copied().filter(|peer| *peer != node.cluster)));
             NAMES.iter().filter(|_| has_voters).for_each(|voter| node.flag("--voter", voter));
-            node.start()?;
         }
-        let start = Instant::now();
-        for node in &mut nodes {
-            node.ready()?;
-            while !is_connected(node, has_voters)? {
-                ensure!(start.elapsed() < AGREE, "{} does not reach its peers:\n{}", node.name, node.tail());
-                sleep(Duration::from_millis(200));
-            }
+        launch_all(&mut nodes)?;
+        for node in &nodes {
+            node.until("it reaches its peers", AGREE, || is_connected(node, has_voters))?;
         }
         Ok(Self { app, nodes })
     }
@@ -174,8 +168,8 @@ impl Cluster {
 }
 
 fn is_connected(node: &Node, has_voters: bool) -> Result<bool> {
-    let json = |command| anyhow::Ok(serde_json::from_str(&app::numax(node, &[command, "--json"])?)?);
-    let (peers, status): (serde_json::Value, _) = (json("peers")?, json("status")?);
+    let peers = node.json(&["peers"])?;
+    let status = node.json(&["status"])?;
     let links = peers.as_array().into_iter().flatten().filter(|peer| peer["transport"].is_string());
     let voting = status["voters"].as_array().into_iter().flatten().filter(|voter| voter["state"] == "voting");
     Ok(links.count() == NAMES.len() - 1 && (!has_voters || voting.count() == NAMES.len()))

@@ -1,9 +1,9 @@
 //! `numax` on the hosts of a LAN, each with a folder of its own.
 
 use super::network::{self, address};
-use crate::cluster::State;
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 pub use numax_harness::Process;
+use numax_harness::{State, retry};
 use serde_json::Value;
 use std::fs;
 use std::path::PathBuf;
@@ -115,18 +115,9 @@ impl Lan {
     ) -> Result<Duration> {
         let start = Instant::now();
         for host in hosts {
-            loop {
-                match holds(host) {
-                    Ok(true) => break,
-                    last if start.elapsed() > PATIENCE => {
-                        bail!("host {host} waited in vain for {what}: {last:?}\n{}", self.tails(host))
-                    }
-                    // Often enough for figures to be exact within a twentieth.
-                    _ => std::thread::sleep(
-                        (start.elapsed() / 20).clamp(Duration::from_millis(1), Duration::from_millis(200)),
-                    ),
-                }
-            }
+            let check = || holds(host)?.then_some(()).context("it has not happened");
+            retry(PATIENCE, check)
+                .map_err(|error| anyhow!("host {host} waited for {what}: {error}\n{}", self.tails(host)))?;
         }
         Ok(start.elapsed())
     }

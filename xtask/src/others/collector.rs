@@ -1,14 +1,12 @@
 //! The OTLP receiver of the OpenTelemetry Collector, built from its Go module. `xtask/collector` pins the version.
 
-use crate::cluster::{AGREE, Node};
 use crate::shell;
 use crate::tools::Unavailable;
-use anyhow::{Result, ensure};
-use numax_harness::{Server, free_address};
+use anyhow::{Context, Result, ensure};
+use numax_harness::{AGREE, Node, Server, free_address, retry};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 /// A running collector. Dropping it kills the process.
 pub struct Collector {
@@ -41,17 +39,14 @@ impl Collector {
     }
 
     fn find(&self, what: &str, is_wanted: impl Fn(&Value) -> bool) -> Result<Value> {
-        let deadline = Instant::now() + AGREE;
-        loop {
+        retry(AGREE, || {
             let output = std::fs::read_to_string(&self.output)?;
             // The last line can be incomplete.
             let mut spans = output.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-            if let Some(span) = spans.find(&is_wanted) {
-                return Ok(span);
-            }
-            ensure!(Instant::now() < deadline, "the collector has no matching span for {what}:\n{output}");
-            std::thread::sleep(Duration::from_millis(100));
-        }
+            spans
+                .find(&is_wanted)
+                .with_context(|| format!("the collector has no matching span for {what}:\n{output}"))
+        })
     }
 
     /// Waits for one trace in which a request writes on the node `writer`, and `applier` applies that write.

@@ -1,12 +1,11 @@
 //! Guests that the tools of others build: apps for Spin and wasmCloud, and a core module in C.
 
-use crate::cluster::{AGREE, Node};
 use crate::shell;
 use anyhow::{Result, ensure};
+use numax_harness::{Node, PATIENCE};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 /// The apps of `xtask/other-hosts` that run: name, store, and the answer once each node has had a POST with its name.
 const RUNNING: [(&str, &str, &str); 9] = [
@@ -66,10 +65,9 @@ pub fn other_hosts(numax: &Path) -> Result<()> {
         others.iter().for_each(|module| node.module(module));
         node.flag("--env", "greeting=hello");
         node.join(&Vec::from_iter(nodes.iter().map(|node| node.cluster)));
-        node.start()?;
-        node.ready()?;
+        node.launch()?;
         // Until an app is loaded, the first one answers in its place.
-        until(&node, "all apps", || Ok(node.log().contains("listening on http")))?;
+        node.until("all apps run", PATIENCE, || Ok(node.log().contains("listening on http")))?;
         nodes.push(node);
     }
     for node in &nodes {
@@ -80,26 +78,11 @@ pub fn other_hosts(numax: &Path) -> Result<()> {
     }
     for node in &nodes {
         for (name, _, wanted) in RUNNING {
-            until(node, &format!("{wanted:?} from {name}"), || {
+            node.until(&format!("{name} responds with {wanted:?}"), PATIENCE, || {
                 Ok(node.ask("GET", &format!("/{name}"))?.body == wanted)
             })?;
         }
         ensure!(node.log().contains("somebody is greeted"), "wasi:logging left no line:\n{}", node.tail());
-    }
-    Ok(())
-}
-
-fn until(node: &Node, what: &str, holds: impl Fn() -> Result<bool>) -> Result<()> {
-    // Long enough to compile all apps on a busy machine.
-    let deadline = Instant::now() + 5 * AGREE;
-    while !holds()? {
-        ensure!(
-            Instant::now() < deadline,
-            "node {} still lacks {what}; its log:\n{}",
-            node.name,
-            node.tail()
-        );
-        std::thread::sleep(Duration::from_millis(50));
     }
     Ok(())
 }

@@ -1,15 +1,14 @@
 //! Runs a node behind real nginx, with the configuration from the HTTP guide.
 
-use crate::cluster::{AGREE, Node};
 use crate::lan::hosts::Process;
 use crate::lan::network::{CURL, Tool};
 use crate::shell;
 use anyhow::{Result, ensure};
+use numax_harness::{AGREE, Node, wait_until};
 use std::fs;
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
 /// The programs that the test needs.
 pub const TOOLS: &[Tool] = &[("nginx", "nginx-light"), ("openssl", "openssl"), CURL];
@@ -27,7 +26,7 @@ pub fn reverse_proxy(numax: &Path) -> Result<()> {
         let origin = format!("Some(Scheme::Https) Some(\"localhost:{}\")", nginx.port);
         ensure!(seen.contains(&origin) && seen.contains("x-forwarded-for: 127.0.0.2\n"), "{seen}");
     }
-    until("the access log", || Ok(node.log().contains("client=127.0.0.2")))?;
+    wait_until("the access log has the client", AGREE, || Ok(node.log().contains("client=127.0.0.2")))?;
     ensure!(!node.log().contains("secret"), "the log has a query:\n{}", node.tail());
 
     let page = nginx.statuses(3, "/instance?[1-100]")?;
@@ -37,11 +36,15 @@ pub fn reverse_proxy(numax: &Path) -> Result<()> {
     let events = home.path().join("events.txt");
     let mut streams = nginx.curl(4, "/events/[1-150]");
     let _streams = Process(streams.arg("--no-buffer").stdout(fs::File::create(&events)?).spawn()?);
-    until("150 events", || Ok(fs::read_to_string(&events)?.matches("data: 1").count() == 150))?;
+    wait_until("150 events have arrived", AGREE, || {
+        Ok(fs::read_to_string(&events)?.matches("data: 1").count() == 150)
+    })?;
     ensure!(nginx.statuses(4, "/instance")? == ["429"], "the connection limit does not apply");
     ensure!(nginx.statuses(5, "/instance")? == ["200"], "the connection limit affects another client");
 
-    until("the rate limit", || Ok(nginx.statuses(6, "/instance?[1-100]")?.contains(&"429".to_owned())))?;
+    wait_until("the rate limit applies", AGREE, || {
+        Ok(nginx.statuses(6, "/instance?[1-100]")?.contains(&"429".to_owned()))
+    })?;
     ensure!(nginx.statuses(5, "/instance")? == ["200"], "the rate limit affects another client");
     Ok(())
 }
@@ -58,7 +61,7 @@ fn start_node(numax: &Path, home: &Path) -> Result<Node> {
     node.flag("--http-trusted-proxies", "127.0.0.1");
     node.flag("--http-access-log", true);
     node.start()?;
-    until("the node", || {
+    wait_until("the node listens", AGREE, || {
         ensure!(node.ended()?.is_none(), "the node has stopped:\n{}", node.tail());
         Ok(node.log().contains("listening on http"))
     })?;
@@ -102,7 +105,7 @@ impl<'a> Nginx<'a> {
             .args(["-e", "stderr", "-g", "daemon off; master_process off;", "-c"])
             .arg(home.join("nginx.conf"));
         let mut process = Process(command.spawn()?);
-        until("nginx", || {
+        wait_until("nginx listens", AGREE, || {
             ensure!(process.0.try_wait()?.is_none(), "nginx has stopped");
             Ok(TcpStream::connect(https).is_ok())
         })?;
@@ -129,13 +132,4 @@ impl<'a> Nginx<'a> {
             shell::output(self.curl(client, target).args(["-o", "/dev/null", "-w", "%{http_code}\n"]))?;
         Ok(printed.lines().map(str::to_owned).collect())
     }
-}
-
-fn until(what: &str, mut holds: impl FnMut() -> Result<bool>) -> Result<()> {
-    let deadline = Instant::now() + AGREE;
-    while !holds()? {
-        ensure!(Instant::now() < deadline, "timed out waiting for {what}");
-        std::thread::sleep(Duration::from_millis(50));
-    }
-    Ok(())
 }

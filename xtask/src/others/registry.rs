@@ -1,12 +1,11 @@
 //! Modules in a real registry, Debian's docker-registry, and their exchange with `oras`.
 
-use crate::cluster::Node;
 use crate::lan::network::Tool;
 use crate::setup::{self, Language};
 use crate::shell;
 use crate::tools::Unavailable;
 use anyhow::{Result, ensure};
-use numax_harness::{Server, reserve_address};
+use numax_harness::{Node, Server, reserve_address};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -110,8 +109,7 @@ pub fn with_oras(numax: &Path) -> Result<()> {
         Node::new(numax, home, "node", format!("oci://{host}/mirror/app@{}", digest.trim()).as_ref())?;
     node.variable("XDG_CACHE_HOME", &home.join("cache"));
     node.flag("--require-signature", true);
-    node.start()?;
-    node.ready()?;
+    node.launch()?;
     ensure!(node.visit(2)?.visits == 2 && node.ask("GET", "/page.txt")?.body == page, "{}", node.tail());
     Ok(())
 }

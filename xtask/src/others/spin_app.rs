@@ -2,12 +2,11 @@
 
 use super::collector::Collector;
 use super::{registry, wasi03};
-use crate::cluster::{AGREE, Node};
 use crate::shell;
 use anyhow::{Result, ensure};
+use numax_harness::{AGREE, Node};
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 pub fn from_a_registry(numax: &Path) -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -22,8 +21,7 @@ pub fn from_a_registry(numax: &Path) -> Result<()> {
         node.variable("XDG_CACHE_HOME", &home.join(name).join("cache"));
         node.join(peer.map(|peer| peer.cluster).as_slice());
         collector.trace(&mut node);
-        node.start()?;
-        node.ready()?;
+        node.launch()?;
         anyhow::Ok(node)
     };
     let a = start("a", None)?;
@@ -31,11 +29,11 @@ pub fn from_a_registry(numax: &Path) -> Result<()> {
     // The first write shows that the nodes are connected. Only then does a write's trace reach the peer.
     for (writer, reader, note) in [(&b, &a, "/bread"), (&a, &b, "/milk")] {
         ensure!(writer.post(note, &writer.name)?.status == 200, "{}", writer.tail());
-        let deadline = Instant::now() + AGREE;
-        while reader.ask("GET", note)?.body != writer.name {
-            ensure!(Instant::now() < deadline, "node {} lacks {note}:\n{}", reader.name, reader.tail());
-            std::thread::sleep(Duration::from_millis(50));
-        }
+        reader.until(
+            &format!("it has {note}"),
+            AGREE,
+            || Ok(reader.ask("GET", note)?.body == writer.name),
+        )?;
     }
     for node in [&a, &b] {
         let list = node.ask("GET", "/")?.body;

@@ -1,12 +1,11 @@
 //! `examples/telemetry-collector` receives the reports of a real node.
 
-use crate::cluster::{AGREE, Node};
 use crate::setup::{self, Language};
 use crate::shell;
 use anyhow::{Result, ensure};
+use numax_harness::{AGREE, Node, retry};
 use serde_json::Value;
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 const EXAMPLE: &str = "examples/telemetry-collector";
 
@@ -23,24 +22,16 @@ pub fn collector(numax: &Path) -> Result<()> {
     collector.join(&[]);
     sender.join(&[collector.cluster]);
     for node in [&mut collector, &mut sender] {
-        node.start()?;
-        node.ready()?;
+        node.launch()?;
     }
     sender.visit(1)?;
 
-    let deadline = Instant::now() + AGREE;
-    let totals = loop {
+    let totals = retry(AGREE, || {
         let totals: Value = serde_json::from_str(&collector.ask("GET", "/")?.body)?;
-        if totals["families"]["sets"].is_u64() && totals["mean_peers"].as_f64() > Some(0.0) {
-            break totals;
-        }
-        ensure!(
-            Instant::now() < deadline,
-            "the collector has {totals}; the sender's log:\n{}",
-            sender.tail()
-        );
-        std::thread::sleep(Duration::from_millis(100));
-    };
+        let is_complete = totals["families"]["sets"].is_u64() && totals["mean_peers"].as_f64() > Some(0.0);
+        ensure!(is_complete, "the collector has {totals}; the sender's log:\n{}", sender.tail());
+        Ok(totals)
+    })?;
     ensure!(totals["os"][std::env::consts::OS].is_u64(), "the OS is missing: {totals}");
     ensure!(totals["families"]["maps"].is_null(), "an unused family is listed: {totals}");
     Ok(())

@@ -1,13 +1,10 @@
 //! The OpenTelemetry Collector's receiver takes the spans of three nodes.
 
 use super::collector::Collector;
-use crate::cluster::{Node, agree};
 use crate::setup::{self, Language};
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
+use numax_harness::{Node, PATIENCE, agree, retry};
 use std::path::Path;
-use std::time::Duration;
-
-const RETRY: Duration = Duration::from_millis(500);
 
 pub fn three_nodes(numax: &Path) -> Result<()> {
     let home = tempfile::tempdir()?;
@@ -22,12 +19,11 @@ pub fn three_nodes(numax: &Path) -> Result<()> {
     c.join(&[a.cluster]);
     for node in [&mut a, &mut b, &mut c] {
         collector.trace(node);
-        node.start()?;
-        node.ready()?;
+        node.launch()?;
     }
     // A node refuses this write until it has both peers.
-    let state = (0..60).find_map(|_| a.visit(1).inspect_err(|_| std::thread::sleep(RETRY)).ok());
-    agree(&[&a, &b, &c], &state.with_context(|| format!("no write succeeded:\n{}", a.tail()))?)?;
+    let state = retry(PATIENCE, || a.visit(1)).map_err(|error| a.explain(&error))?;
+    agree(&[&a, &b, &c], &state)?;
 
     let request = collector.trace_across(&a, &b)?;
     ensure!(collector.trace_across(&a, &c)? == request, "the nodes applied the write in different traces");

@@ -1,8 +1,8 @@
 //! WASI 0.3 components that other people's tools build: Spin's SDK, componentize-py and the library behind `wac`.
 
-use crate::cluster::Node;
 use crate::{setup, shell};
 use anyhow::{Context, Result, ensure};
+use numax_harness::Node;
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -2,22 +2,20 @@
 
 use super::Bench;
 use super::families::{guests, policy_with, tell};
-use crate::cluster::{AGREE, Node};
 use crate::setup::Language;
 use anyhow::{Context, Result, bail, ensure};
+use numax_harness::{AGREE, Node, http};
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader};
 
 /// Runs each check on a node of each language.
 pub fn every_language(bench: &Bench) -> Result<()> {
     let policy = policy_with(bench, "\n[tables.views]\ncounters = 'views:*'\n")?;
-    let agent =
-        ureq::Agent::config_builder().timeout_global(Some(AGREE)).http_status_as_error(false).build().into();
+    let agent = http::client(AGREE);
     for (language, wasm) in guests(bench)? {
         let mut node = Node::new(&bench.numax, &bench.home, &language, &wasm)?;
         node.flag("--policy", policy.display());
-        node.start()?;
-        node.ready()?;
+        node.launch()?;
         let checked = file(&agent, &node).and_then(|()| live_query(&agent, &node));
         checked.with_context(|| format!("{language}; its log:\n{}", node.tail()))?;
     }

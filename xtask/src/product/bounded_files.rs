@@ -2,10 +2,10 @@
 
 use super::Bench;
 use super::families::policy_with;
-use crate::cluster::Node;
 use crate::setup::{self, Language};
 use crate::tools::Unavailable;
 use anyhow::{Context, Result, bail, ensure};
+use numax_harness::Node;
 use std::time::Duration;
 
 /// The size of the file, and the guest's memory limit.
@@ -27,8 +27,7 @@ pub fn stream(bench: &Bench) -> Result<()> {
         node.flag("--policy", policy.display());
         node.flag("--http-max-body", format!("{MIB}MiB"));
         node.flag("--http-timeout", "120s");
-        node.start()?;
-        node.ready()?;
+        node.launch()?;
         round_trip(&node, &content).with_context(|| format!("{}; its log:\n{}", node.name, node.tail()))?;
     }
     Ok(())

@@ -1,10 +1,9 @@
 //! Nodes agree: across languages, after a kill, after a long absence, and when they come late.
 
 use super::Bench;
-use crate::cluster::{Node, State, agree};
 use crate::setup::Language;
 use anyhow::{Result, ensure};
-use std::net::SocketAddr;
+use numax_harness::{Node, State, agree, connect, launch_all};
 
 /// Starts a node of every guest given; all know all.
 pub fn mesh(bench: &Bench, guests: &[(String, std::path::PathBuf)]) -> Result<Vec<Node>> {
@@ -12,13 +11,8 @@ pub fn mesh(bench: &Bench, guests: &[(String, std::path::PathBuf)]) -> Result<Ve
     for (name, wasm) in guests {
         nodes.push(Node::new(&bench.numax, &bench.home, name, wasm)?);
     }
-    let addresses: Vec<SocketAddr> = nodes.iter().map(|node| node.cluster).collect();
-    for node in &mut nodes {
-        let others: Vec<_> = addresses.iter().copied().filter(|address| *address != node.cluster).collect();
-        node.join(&others);
-    }
-    nodes.iter_mut().try_for_each(Node::start)?;
-    nodes.iter_mut().try_for_each(Node::ready)?;
+    connect(&mut nodes);
+    launch_all(&mut nodes)?;
     Ok(nodes)
 }
 
@@ -51,8 +45,7 @@ pub fn four_languages(bench: &Bench) -> Result<()> {
             node.visit(7)?;
             wanted.visits += 7;
         }
-        nodes[victim].start()?;
-        nodes[victim].ready()?;
+        nodes[victim].launch()?;
     }
     agree(&nodes.iter().collect::<Vec<_>>(), &wanted)?;
     Ok(())
@@ -69,8 +62,7 @@ pub fn late_node(bench: &Bench) -> Result<()> {
     }
     let mut late = Node::new(&bench.numax, &bench.home, "late", bench.rust()?)?;
     late.join(&[nodes[1].cluster]);
-    late.start()?;
-    late.ready()?;
+    late.launch()?;
     nodes.push(late);
     agree(&nodes.iter().collect::<Vec<_>>(), &wanted)?;
     nodes[3].visit(5)?;
@@ -93,15 +85,13 @@ pub fn long_absence(bench: &Bench) -> Result<()> {
         nodes[0].visit(3)?;
     }
     nodes[0].kill()?;
-    nodes[1].start()?;
-    nodes[1].ready()?;
+    nodes[1].launch()?;
     for _ in 0..500 {
         wanted.visits += 2;
         nodes[1].visit(2)?;
     }
     ensure!(nodes[1].state()?.visits == 1005, "a node alone must see its own writes, and only those");
-    nodes[0].start()?;
-    nodes[0].ready()?;
+    nodes[0].launch()?;
     agree(&nodes.iter().collect::<Vec<_>>(), &wanted)?;
     Ok(())
 }
@@ -135,7 +125,7 @@ pub fn same_answers(bench: &Bench) -> Result<()> {
             let head = other.ask("HEAD", "/")?;
             ensure!(head.body.is_empty(), "{}: HEAD has the body {:?}", other.name, head.body);
             ensure!(
-                (head.status, &head.kind) == (200, &get.kind) && head.kind == "application/json",
+                head.status == 200 && head.kind() == get.kind() && head.kind() == "application/json",
                 "{}: HEAD gave {head:?}, GET {get:?}",
                 other.name
             );

@@ -1,8 +1,8 @@
 //! Two processes with the key of one node, because a datastore was copied behind the program's back.
 
 use super::Bench;
-use crate::cluster::{Node, State, agree};
 use anyhow::{Context, Result, ensure};
+use numax_harness::{Node, State, agree};
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -15,18 +15,15 @@ pub fn datastore(bench: &Bench) -> Result<()> {
     third.join(&[]);
     original.join(&[third.cluster]);
     copied.join(&[third.cluster]);
-    third.start()?;
-    third.ready()?;
-    original.start()?;
-    original.ready()?;
+    third.launch()?;
+    original.launch()?;
     original.visit(1)?;
     original.terminate()?;
     original.wait(Duration::from_secs(20))?;
     copy(&original.data, &copied.data).context("copying the datastore")?;
 
     for node in [&mut original, &mut copied] {
-        node.start()?;
-        node.ready()?;
+        node.launch()?;
     }
     let mut wanted = State { visits: 1, languages: vec!["rust".into()] };
     for _ in 0..20 {

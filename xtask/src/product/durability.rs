@@ -2,8 +2,8 @@
 
 use super::Bench;
 use super::convergence::rust_mesh;
-use crate::cluster::Node;
 use anyhow::{Result, bail, ensure};
+use numax_harness::{Node, State, agree};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -15,8 +15,7 @@ fn sigkill(bench: &Bench, durability: &str) -> Result<()> {
     node.flag("--durability", durability);
     let (acknowledged, tried) = (AtomicU64::new(0), AtomicU64::new(0));
     for _ in 0..4 {
-        node.start()?;
-        node.ready()?;
+        node.launch()?;
         let found = node.state()?.visits;
         let (least, most) = (acknowledged.load(Ordering::SeqCst), tried.load(Ordering::SeqCst));
         ensure!(least <= found && found <= most, "{found} found, {least} acknowledged, {most} tried");
@@ -37,14 +36,13 @@ fn sigkill(bench: &Bench, durability: &str) -> Result<()> {
             while acknowledged.load(Ordering::SeqCst) < before + 200 {
                 std::thread::sleep(Duration::from_millis(1));
             }
-            let killed = node.signal_kill();
+            let killed = node.signal("KILL");
             stop.store(true, Ordering::SeqCst);
             killed
         })?;
         node.kill()?;
     }
-    node.start()?;
-    node.ready()?;
+    node.launch()?;
     let found = node.state()?.visits;
     let (least, most) = (acknowledged.load(Ordering::SeqCst), tried.load(Ordering::SeqCst));
     ensure!(least <= found && found <= most, "{found} found, {least} acknowledged, {most} tried");
@@ -66,12 +64,8 @@ pub fn sigterm(bench: &Bench) -> Result<()> {
     let status = nodes[0].wait(Duration::from_secs(20))?;
     ensure!(status.success(), "SIGTERM ended with {status}; the log:\n{}", nodes[0].tail());
     nodes[1].visit(1)?;
-    nodes[0].start()?;
-    nodes[0].ready()?;
-    crate::cluster::agree(
-        &nodes.iter().collect::<Vec<_>>(),
-        &crate::cluster::State { visits: 2, languages: vec!["rust".into()] },
-    )?;
+    nodes[0].launch()?;
+    agree(&nodes.iter().collect::<Vec<_>>(), &State { visits: 2, languages: vec!["rust".into()] })?;
     Ok(())
 }
 

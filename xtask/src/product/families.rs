@@ -2,14 +2,13 @@
 
 use super::Bench;
 use super::convergence::mesh;
-use crate::cluster::{AGREE, Node};
 use crate::setup::{self, Language};
 use crate::shell;
 use crate::tools::Unavailable;
 use anyhow::{Context, Result, bail, ensure};
+use numax_harness::{AGREE, Node, wait_for};
 use serde_json::{Value, json};
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 #[path = "../../../sdk-rust/tests/play/table.rs"]
 #[allow(clippy::expect_used, reason = "the table is part of this program")]
@@ -31,18 +30,13 @@ fn ask(node: &Node, calls: &Value) -> Result<Vec<Value>> {
 
 /// Waits until all nodes answer with the same bytes, and gives them.
 fn alike(nodes: &[Node], turn: &Value, good: impl Fn(&[Value]) -> bool) -> Result<Vec<Value>> {
-    let start = Instant::now();
-    loop {
-        let answers = nodes.iter().map(|node| tell(node, turn)).collect::<Result<Vec<_>>>()?;
-        if let Some(first) = answers.first()
-            && answers.iter().all(|answer| answer == first)
-            && good(first)
-        {
-            return Ok(first.clone());
-        }
-        ensure!(start.elapsed() < AGREE, "{turn}: the nodes do not agree after {AGREE:?}: {answers:#?}");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    let mut answers = Vec::new();
+    let agreed = wait_for("the nodes agree", AGREE, || {
+        answers = nodes.iter().map(|node| tell(node, turn)).collect::<Result<Vec<_>>>()?;
+        let first = answers.first().filter(|first| answers.iter().all(|answer| answer == *first));
+        Ok(first.filter(|first| good(first)).cloned())
+    });
+    agreed.map_err(|error| anyhow::anyhow!("{turn}: {error:#}: {answers:#?}"))
 }
 
 /// The guests of all languages that this machine can build.
@@ -75,8 +69,7 @@ pub fn every_call(bench: &Bench) -> Result<()> {
             if case.get("tables").or(case.get("queues")).is_some() {
                 node.flag("--policy", policy_with(bench, &table::tables(case))?.display());
             }
-            node.start()?;
-            node.ready()?;
+            node.launch()?;
             let answers = ask(&node, &case["calls"])?;
             wrong
                 .extend(table::compare(case, &answers).into_iter().map(|what| format!("{language}: {what}")));
@@ -93,8 +86,7 @@ pub fn go_collects(bench: &Bench) -> Result<()> {
     }
     let wasm = setup::component(&bench.numax, Language::Go.families())?;
     let mut node = Node::new(&bench.numax, &bench.home, "go", &wasm)?;
-    node.start()?;
-    node.ready()?;
+    node.launch()?;
     let answer =
         node.post("/collect", &json!([{ "call": "counters.increment", "args": ["n", 1] }]).to_string())?;
     let left = tell(&node, &json!([["counters.get", "n"]]))?;

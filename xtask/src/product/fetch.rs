@@ -2,8 +2,8 @@
 
 use super::Bench;
 use super::families::{guests, tell};
-use crate::cluster::Node;
 use anyhow::{Result, ensure};
+use numax_harness::Node;
 use serde_json::json;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -49,8 +49,7 @@ pub fn every_language(bench: &Bench) -> Result<()> {
     for (language, wasm) in guests(bench)? {
         let mut node = Node::new(&bench.numax, &bench.home, &language, &wasm)?;
         node.flag("--policy", policy.display());
-        node.start()?;
-        node.ready()?;
+        node.launch()?;
         let (echo, echoed) = (format!("{origin}/echo?a=1"), format!("\"201 yes {LENGTH}\""));
         let cases = [
             ("fetch", echo.as_str(), "60000", echoed.as_str()),

@@ -1,13 +1,11 @@
 //! What a newcomer copies first, copied as it stands.
 
 use super::Bench;
-use crate::cluster::{Answer, Node};
 use crate::setup::{self, Language};
 use anyhow::{Context, Result, bail, ensure};
+use numax_harness::{Node, PATIENCE, Reply, wait_for};
 use std::fs;
 use std::path::Path;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
 /// The project in each SDK's README builds, and answers the command that stands below it.
 pub fn readmes(bench: &Bench) -> Result<()> {
@@ -57,16 +55,10 @@ fn write(project: &Path, block: &str) -> Result<()> {
     Ok(fs::write(path, code)?)
 }
 
-fn first_answer(node: &mut Node, method: &str, target: &str) -> Result<Answer> {
-    let start = Instant::now();
-    loop {
-        match node.ask(method, target) {
-            Ok(answer) => return Ok(answer),
-            Err(error) => {
-                let waits = node.ended()?.is_none() && start.elapsed() < Duration::from_secs(300);
-                ensure!(waits, "{error:#}; its log:\n{}", node.tail());
-            }
-        }
-        sleep(Duration::from_millis(50));
-    }
+fn first_answer(node: &mut Node, method: &str, target: &str) -> Result<Reply> {
+    let answer = wait_for("it responds", PATIENCE, || match node.ask(method, target) {
+        Err(error) if node.ended()?.is_some() => Err(error),
+        answer => Ok(answer.ok()),
+    });
+    answer.map_err(|error| node.explain(&error))
 }

@@ -5,15 +5,14 @@
 //! up to a `…`. A `<kbd>` is pressed.
 
 use super::Bench;
-use crate::cluster::AGREE;
 use crate::foreground::Foreground;
 use crate::setup::Language;
 use crate::shell;
 use crate::tools::Unavailable;
 use anyhow::{Context, Result, bail, ensure};
+use numax_harness::{AGREE, retry};
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::{Duration, Instant};
 use std::{env, fs};
 
 /// The port of the first page. If it is taken numax takes another, and so does the reader.
@@ -90,17 +89,18 @@ impl Reader<'_> {
         let line = pages
             .find(|(page, _)| line.contains(page))
             .map_or(line.to_owned(), |(page, url)| line.replace(&page, url));
-        let (wanted, began) = (line.split_once("# → ").map_or("", |(_, wanted)| wanted), Instant::now());
-        loop {
+        let wanted = line.split_once("# → ").map_or("", |(_, wanted)| wanted);
+        // No reader types as fast as this, and finds a node that is still starting.
+        retry(AGREE, || {
             let ended = self.shell(&line)?.output()?;
             let said = String::from_utf8_lossy(&[ended.stdout, ended.stderr].concat()).into_owned();
-            // No reader types as fast as this, and finds a node that is still starting.
-            if ended.status.success() && said.contains(wanted) {
-                return Ok(());
-            }
-            ensure!(began.elapsed() < AGREE, "{line} ends with {} and prints:\n{said}", ended.status);
-            std::thread::sleep(Duration::from_millis(50));
-        }
+            ensure!(
+                ended.status.success() && said.contains(wanted),
+                "{line} ends with {} and prints:\n{said}",
+                ended.status
+            );
+            Ok(())
+        })
     }
 
     fn shell(&self, line: &str) -> Result<Command> {

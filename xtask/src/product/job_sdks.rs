@@ -2,13 +2,12 @@
 
 use super::Bench;
 use super::families::{guests, policy_with, tell};
-use crate::cluster::{AGREE, Node};
 use anyhow::{Context, Result, ensure};
+use numax_harness::{AGREE, Node, wait_until};
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::mpsc::{Receiver, channel};
-use std::time::{Duration, Instant};
 
 /// Every outcome of a handler that sends a request. The guests' README describes the handler.
 pub fn every_language(bench: &Bench) -> Result<()> {
@@ -21,8 +20,7 @@ pub fn every_language(bench: &Bench) -> Result<()> {
     for (language, wasm) in guests(bench)? {
         let mut node = Node::new(&bench.numax, &bench.home, &language, &wasm)?;
         node.flag("--policy", policy.display());
-        node.start()?;
-        node.ready()?;
+        node.launch()?;
         outcomes(&node, &origin, &connections)
             .with_context(|| format!("{language}; its log:\n{}", node.tail()))?;
     }
@@ -47,11 +45,8 @@ fn outcomes(node: &Node, url: &str, connections: &Receiver<TcpStream>) -> Result
         expect(&done, attempt, status)?;
     }
 
-    let start = Instant::now();
-    while tell(node, &json!([["counters.get", "status:200"]]))? != [1] {
-        ensure!(start.elapsed() < AGREE, "the handler's last turn was not committed");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    let is_committed = || Ok(tell(node, &json!([["counters.get", "status:200"]]))? == [1]);
+    wait_until("the handler's last turn is committed", AGREE, is_committed)?;
     let written = tell(node, &json!([["counters.get-many", ["status:422", "status:429", "status:500"]]]))?;
     ensure!(written == [json!([0, 1, 0])], "fail, later and an error have left the counts {written:?}");
     let stored =

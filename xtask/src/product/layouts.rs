@@ -2,11 +2,12 @@
 //! all of it, since building it takes longer than the rest.
 
 use super::Bench;
-use crate::cluster::AGREE;
-use crate::foreground::{Foreground, ask};
+use crate::foreground::Foreground;
 use crate::shell;
 use anyhow::{Context, Result, ensure};
-use std::time::{Duration, Instant};
+use numax_harness::http::ask;
+use numax_harness::{AGREE, Reply, wait_until};
+use std::time::Duration;
 use std::{fs, thread};
 
 const AXUM: &str = r#"sdk", features = ["axum"] }
@@ -62,7 +63,7 @@ fn errors(a: &str, b: &str) -> Result<()> {
         ("panic", 500),
         ("password", 401),
     ] {
-        let (status, text) = ask("POST", &format!("{a}/tries"), how)?;
+        let Reply { status, body: text, .. } = ask("POST", &format!("{a}/tries"), how)?;
         ensure!(status == wanted && !text.contains("panicking"), "{how}: {status} {text}");
     }
     [a, b].into_iter().try_for_each(|node| shows(node, &[("tries", "1")]))
@@ -104,7 +105,7 @@ fn layouts(dev: &mut Foreground, a: &str, b: &str) -> Result<()> {
 
 fn refuses(node: &str, path: &str, body: &str, status: u16) -> Result<()> {
     let answer = ask("POST", &format!("{node}/{path}"), body)?;
-    ensure!(answer.0 == status, "POST {path} {body}: {answer:?} instead of {status}");
+    ensure!(answer.status == status, "POST {path} {body}: {answer:?} instead of {status}");
     Ok(())
 }
 
@@ -114,21 +115,21 @@ fn send(node: &str, requests: &[&str]) -> Result<()> {
         let mut words = request.split(' ');
         let [method, path, body] = [(); 3].map(|()| words.next().unwrap_or_default());
         let answer = ask(method, &format!("{node}/{path}"), body)?;
-        ensure!(answer.0 == 200, "{request}: {answer:?}");
+        ensure!(answer.status == 200, "{request}: {answer:?}");
     }
     Ok(())
 }
 
 /// Waits until each path has its answer.
 fn shows(node: &str, wanted: &[(&str, &str)]) -> Result<()> {
-    let began = Instant::now();
     for (path, wanted) in wanted {
-        while let (status, text) = ask("GET", &format!("{node}/{path}"), "")?
-            && (status != 200 || text != *wanted)
-        {
-            ensure!(began.elapsed() < AGREE, "{node}/{path} is {text:?}, not {wanted:?}");
-            thread::sleep(Duration::from_millis(20));
-        }
+        let mut text = String::new();
+        let waited = wait_until(&format!("{node}/{path} is {wanted:?}"), AGREE, || {
+            let reply = ask("GET", &format!("{node}/{path}"), "")?;
+            text = reply.body;
+            Ok(reply.status == 200 && text == *wanted)
+        });
+        waited.with_context(|| format!("the last response was {text:?}"))?;
     }
     Ok(())
 }

@@ -1,12 +1,10 @@
 //! The examples' policies are the least ones: with them everything is answered, and without any line of them not.
 
 use super::Bench;
-use crate::cluster::{Answer, Node};
 use anyhow::{Context, Result, ensure};
+use numax_harness::{Node, PATIENCE, Reply, wait_for};
 use std::fs;
 use std::path::Path;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
 /// Everything that the examples do.
 const ASKED: &[(&str, &str)] = &[
@@ -74,16 +72,11 @@ fn run(bench: &Bench, name: &str, module: &Path) -> Result<Vec<(String, String)>
 }
 
 /// The answer, or nothing when the node says that there will be none: it ended, or runs no HTTP.
-fn answer(node: &mut Node, method: &str, target: &str) -> Result<Option<Answer>> {
-    let start = Instant::now();
-    loop {
-        match node.ask(method, target) {
-            Ok(answer) => return Ok(Some(answer)),
-            Err(_) if node.ended()?.is_some() || node.log().contains("network.serve") => return Ok(None),
-            Err(error) => {
-                ensure!(start.elapsed() < Duration::from_secs(120), "{error:#}; its log:\n{}", node.tail());
-            }
-        }
-        sleep(Duration::from_millis(20));
-    }
+fn answer(node: &mut Node, method: &str, target: &str) -> Result<Option<Reply>> {
+    let answer = wait_for("it responds", PATIENCE, || match node.ask(method, target) {
+        Ok(answer) => Ok(Some(Some(answer))),
+        Err(_) if node.ended()?.is_some() || node.log().contains("network.serve") => Ok(Some(None)),
+        Err(_) => Ok(None),
+    });
+    answer.map_err(|error| node.explain(&error))
 }

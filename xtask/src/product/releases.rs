@@ -1,11 +1,11 @@
 //! Releases of a JavaScript app: every node follows commands that only the first node receives.
 
 use super::Bench;
-use crate::cluster::Node;
 use crate::setup::{self, Language};
 use crate::shell;
 use crate::tools::Unavailable;
 use anyhow::{Context, Result, bail, ensure};
+use numax_harness::{Node, PATIENCE};
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -32,9 +32,6 @@ counters = ['visits']
 env = ['SECRET']
 network.serve = true
 ";
-
-/// A node compiles the app when it first gets it, which takes minutes on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(300);
 
 /// Under load: deploys while one of three nodes is down, starts that node, adds an empty one, rolls back, and changes a secret.
 pub fn cluster_follows(bench: &Bench) -> Result<()> {
@@ -139,13 +136,13 @@ impl<'a> Site<'a> {
         node.flag("--secrets-dir", "secrets");
         node.join(&Vec::from_iter(peer.map(|peer| peer.cluster)));
         node.start()?;
-        until(&node, "is ready", || {
-            self.json(&node, "status").is_ok_and(|status| status["state"] == "ready")
+        node.until("it is ready", PATIENCE, || {
+            Ok(self.json(&node, "status").is_ok_and(|status| status["state"] == "ready"))
         })?;
         if let Some(peer) = peer {
             let is_linked = |it: &Value| it["name"] == name && it["transport"].is_string();
             let knows = |peers: Value| peers.as_array().is_some_and(|peers| peers.iter().any(is_linked));
-            until(&node, "has a link", || self.json(peer, "peers").is_ok_and(knows))?;
+            node.until("it has a link", PATIENCE, || Ok(self.json(peer, "peers").is_ok_and(knows)))?;
         }
         Ok(node)
     }
@@ -198,22 +195,8 @@ fn serve(nodes: &[&Node], path: &str, text: &str) -> Result<()> {
     nodes.iter().try_for_each(|node| {
         let serves =
             || node.ask("GET", path).is_ok_and(|answer| answer.status == 200 && answer.body.contains(text));
-        until(node, &format!("serves {text} at {path}"), serves)
+        node.until(&format!("it serves {text} at {path}"), PATIENCE, || Ok(serves()))
     })
-}
-
-fn until(node: &Node, what: &str, is_done: impl Fn() -> bool) -> Result<()> {
-    let began = Instant::now();
-    while !is_done() {
-        ensure!(
-            began.elapsed() < PATIENCE,
-            "timed out waiting until {} {what}; its log:\n{}",
-            node.name,
-            node.tail()
-        );
-        sleep(Duration::from_millis(100));
-    }
-    Ok(())
 }
 
 fn text(path: &Path) -> Result<&str> {

@@ -2,10 +2,10 @@
 
 use super::Bench;
 use super::convergence::rust_mesh;
-use crate::cluster::{Node, State, agree};
 use anyhow::{Result, ensure};
+use numax_harness::{AGREE, Node, State, agree};
 use std::net::UdpSocket;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// A node with a certificate of another authority dials a cluster: it is refused on both sides, and the cluster goes on.
 pub fn other_cluster(bench: &Bench) -> Result<()> {
@@ -13,27 +13,17 @@ pub fn other_cluster(bench: &Bench) -> Result<()> {
     let elsewhere = bench.home.join("elsewhere");
     let mut foreign = Node::new(&bench.numax, &elsewhere, "foreign", bench.rust()?)?;
     // It writes before it has a peer, because an empty node would wait for that peer.
-    foreign.start()?;
-    foreign.ready()?;
+    foreign.launch()?;
     foreign.visit(40)?;
     foreign.terminate()?;
     foreign.wait(Duration::from_secs(20))?;
     foreign.join(&[nodes[0].cluster]);
-    foreign.start()?;
-    foreign.ready()?;
+    foreign.launch()?;
     nodes[0].visit(2)?;
     let wanted = State { visits: 2, languages: vec!["rust".into()] };
     agree(&nodes.iter().collect::<Vec<_>>(), &wanted)?;
-    let start = Instant::now();
-    let heard = |node: &Node| node.log().to_lowercase().contains("certificate");
-    while !(heard(&foreign) && heard(&nodes[0])) {
-        ensure!(
-            start.elapsed() < Duration::from_secs(20),
-            "both sides must say why; the foreign node's log:\n{}the cluster's:\n{}",
-            foreign.tail(),
-            nodes[0].tail()
-        );
-        std::thread::sleep(Duration::from_millis(50));
+    for node in [&foreign, &nodes[0]] {
+        node.until("it logs the reason", AGREE, || Ok(node.log().to_lowercase().contains("certificate")))?;
     }
     ensure!(foreign.state()?.visits == 40, "a foreign node must not receive anything");
     agree(&nodes.iter().collect::<Vec<_>>(), &wanted)?;

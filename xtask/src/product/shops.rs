@@ -1,10 +1,12 @@
 //! The module in each SDK's tests that has all that the documentation shows, as a project of its own on a real node.
 
 use super::Bench;
-use crate::foreground::{Foreground, PATIENCE, ask};
+use crate::foreground::Foreground;
 use crate::setup::{self, Language};
 use crate::shell;
 use anyhow::{Context, Result, ensure};
+use numax_harness::http::ask;
+use numax_harness::{PATIENCE, Reply};
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::path::PathBuf;
@@ -91,10 +93,13 @@ fn shop(bench: &Bench, language: Language) -> Result<()> {
     cut_off(&url)?;
     // Just beyond what is read before the handler runs: this client does not read before it has sent all.
     let large = "x".repeat((1 << 20) + 100);
-    let (status, echo) = ask("POST", &format!("{url}/echo"), &large)?;
+    let Reply { status, body: echo, .. } = ask("POST", &format!("{url}/echo"), &large)?;
     ensure!(status == 200 && echo == large, "/echo: {status}, {} bytes\n{}", echo.len(), node.stop());
     let broken = ask("POST", &format!("{url}/break"), "");
-    ensure!(!matches!(broken, Ok((200, _))), "an answer that broke off seems whole: {broken:?}");
+    ensure!(
+        !matches!(broken, Ok(Reply { status: 200, .. })),
+        "an answer that broke off seems whole: {broken:?}"
+    );
     for (method, path, body, status, begins) in [
         ("GET", "", "", 200, "Hi"),
         ("PUT", "todos/1", TODO, 204, ""),
@@ -106,14 +111,18 @@ fn shop(bench: &Bench, language: Language) -> Result<()> {
         ("POST", "stock/a", "", 204, ""),
     ] {
         let answer = ask(method, &format!("{url}/{path}"), body)?;
-        ensure!(answer.0 == status && answer.1.starts_with(begins), "/{path}: {answer:?}\n{}", node.stop());
+        ensure!(
+            answer.status == status && answer.body.starts_with(begins),
+            "/{path}: {answer:?}\n{}",
+            node.stop()
+        );
     }
     holds("tries", "1")?;
 
     // Ten are in stock, and eight orders want three each at once.
     let order = || ask("POST", &format!("{url}/transfer"), r#"{"source":"a","target":"b","amount":3}"#);
     let answers = thread::scope(|scope| [(); 8].map(|()| scope.spawn(order)).map(|order| order.join()));
-    let mut statuses: Vec<u16> = answers.into_iter().flatten().flatten().map(|(status, _)| status).collect();
+    let mut statuses: Vec<u16> = answers.into_iter().flatten().flatten().map(|reply| reply.status).collect();
     statuses.sort_unstable();
     ensure!(statuses == [204, 204, 204, 409, 409, 409, 409, 409], "{statuses:?}\n{}", node.stop());
     holds("a", "1").and(holds("b", "9"))?;

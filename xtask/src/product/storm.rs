@@ -1,8 +1,8 @@
 //! A short storm: nodes are killed, stopped, put back, and their clocks jump, while clients write down what they
-//! are told. `cargo xtask chaos` is the long form, with more faults.
+//! are told. `cargo xtask soak --storm` is the long form, with more faults.
 
 use super::Bench;
-use crate::chaos::Storm;
+use crate::soak::Storm;
 use anyhow::Result;
 use std::time::Duration;
 
@@ -15,6 +15,5 @@ const LASTS: Duration = Duration::from_secs(25);
 pub fn short(bench: &Bench) -> Result<()> {
     let storm =
         Storm { nodes: 3, seed: SEED, lasts: LASTS, durability: "interval", engine: "sled", long: false };
-    println!("   {}", storm.run(&bench.numax, bench.rust()?, &bench.home)?);
-    Ok(())
+    storm.run(&bench.numax, bench.rust()?, &bench.home)
 }

@@ -3,15 +3,14 @@
 use super::Bench;
 use super::convergence::mesh;
 use super::families::tell;
-use crate::cluster::{AGREE, Node};
 use crate::setup::{self, Language};
-use crate::shell;
 use anyhow::{Context, Result, anyhow, ensure};
+use numax_harness::{AGREE, Node, wait_until};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const KEYS: u64 = 10_000;
 const KEYS_PER_TURN: usize = 500;
@@ -54,7 +53,7 @@ impl Load {
 
     fn wait_for_turns(&self) -> Result<()> {
         let wanted = self.turns.load(SeqCst) + 30;
-        poll("the writers make progress", || Ok(self.turns.load(SeqCst) >= wanted))
+        wait_until("the writers make progress", AGREE, || Ok(self.turns.load(SeqCst) >= wanted))
     }
 }
 
@@ -75,19 +74,6 @@ fn for_every_cart(node: &Node, call: impl Fn(String) -> Value) -> Result<()> {
         .try_for_each(|part| turn(node, part.iter().map(|number| call(cart(*number)))))
 }
 
-fn poll(what: &str, mut is_done: impl FnMut() -> Result<bool>) -> Result<()> {
-    let start = Instant::now();
-    while !is_done()? {
-        ensure!(start.elapsed() < AGREE, "timed out waiting until {what}");
-        sleep(Duration::from_millis(100));
-    }
-    Ok(())
-}
-
-fn numax(node: &Node, arguments: &[&str]) -> Result<String> {
-    shell::output(shell::program(&node.numax).args(arguments).arg("--data").arg(&node.data))
-}
-
 fn registers(node: &Node, prefix: &str) -> Result<Registers> {
     let entry = |line| {
         let line: Value = serde_json::from_str(line)?;
@@ -95,14 +81,14 @@ fn registers(node: &Node, prefix: &str) -> Result<Registers> {
             line["key"].as_str().zip(line["value"].as_str()).context("a line without a value")?;
         Ok((key.to_owned(), value.to_owned()))
     };
-    numax(node, &["export", prefix, "--family", "registers"])?.lines().map(entry).collect()
+    node.command(&["export", prefix, "--family", "registers"])?.lines().map(entry).collect()
 }
 
 /// The node's time in RFC 3339, between the writes before this call and those after it.
 fn moment(node: &Node) -> Result<String> {
     sleep(Duration::from_millis(5));
     let preview: Value =
-        serde_json::from_str(&numax(node, &["undo", "--from=now", "--prefix=none", "--json"])?)?;
+        serde_json::from_str(&node.command(&["undo", "--from=now", "--prefix=none", "--json"])?)?;
     sleep(Duration::from_millis(5));
     Ok(preview["to"].as_str().context("the preview has no time")?.to_owned())
 }
@@ -113,13 +99,13 @@ fn delete_and_undo(nodes: &[Node], load: &Load) -> Result<()> {
     let from = moment(&nodes[0])?;
     for_every_cart(&nodes[0], |key| json!(["registers.remove", key]))?;
     for node in nodes {
-        poll("the deletion has replicated", || Ok(registers(node, "cart:")?.is_empty()))?;
+        wait_until("the deletion has replicated", AGREE, || Ok(registers(node, "cart:")?.is_empty()))?;
     }
     let to = moment(&nodes[0])?;
     load.period_is_over.store(true, SeqCst);
     load.wait_for_turns()?;
     let report =
-        numax(&nodes[1], &["undo", "--from", &from, "--to", &to, "--prefix", "cart:", "--yes", "--json"])?;
+        nodes[1].command(&["undo", "--from", &from, "--to", &to, "--prefix", "cart:", "--yes", "--json"])?;
     let summary = serde_json::from_str::<Value>(&report)?["summary"].take();
     let [restored, changed] = ["restored", "changed_again"].map(|name| summary[name].as_u64().unwrap_or(0));
     ensure!(restored + changed == KEYS && restored > 0 && changed > 0, "the undo reports {summary}");
@@ -146,7 +132,7 @@ pub fn deleted_prefix(bench: &Bench) -> Result<()> {
 
     for node in &nodes {
         let mut found = Registers::new();
-        let agreed = poll("the node has every cart and every acknowledged write", || {
+        let agreed = wait_until("the node has every cart and every acknowledged write", AGREE, || {
             found = registers(node, "")?;
             Ok(found == wanted
                 && tell(node, &json!([["counters.get", "turns"]]))? == [load.turns.load(SeqCst)])

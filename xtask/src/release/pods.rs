@@ -6,9 +6,10 @@
 use super::chart::{self, NAMESPACE, RELEASE};
 use crate::lan::hosts::{Lan, Process};
 use crate::lan::network::{self, DNSMASQ, address};
+use crate::shell;
 use crate::tools::Unavailable;
-use crate::{foreground, shell};
 use anyhow::{Context, Result, bail, ensure};
+use numax_harness::http;
 use serde_json::Value;
 use std::fmt::Write;
 use std::fs;
@@ -185,7 +186,7 @@ fn wait_for_probes(lan: &Lan, container: &Value) -> Result<()> {
         let port = &port.with_context(|| format!("{probe} names an unknown port"))?["containerPort"];
         lan.until(probe, 1..=PODS, |host| {
             let url = format!("http://{}:{port}{}", address(host), text(&request["path"])?);
-            Ok(foreground::ask("GET", &url, "")?.0 == 200)
+            Ok(http::ask("GET", &url, "")?.status == 200)
         })?;
     }
     Ok(())

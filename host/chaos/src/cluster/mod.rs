@@ -14,10 +14,9 @@ use std::time::{Duration, Instant};
 use numax_admin::Client;
 use numax_introspect::ModuleFacts;
 use numax_os::children::Group;
+use numax_relay::Relay;
 use serde_json::Value;
 use tokio::time::sleep;
-
-use crate::relay::Relay;
 
 /// How long a node may take to start. It may have to compile its module.
 const START_TIMEOUT: Duration = Duration::from_secs(600);

@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
+use numax_relay::Links;
 use tokio::time::{sleep, sleep_until, timeout};
 
 use super::{Phase, Test, until};
 use crate::cluster::node_name;
-use crate::relay::Links;
 use crate::report::{Failure, FailureKind, Injected};
 use crate::schedule::{Fault, FaultKind, schedule};
 

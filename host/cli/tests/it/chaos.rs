@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
 use numax_chaos::cluster::{Cluster, NodeProgram};
-use numax_chaos::relay::Links;
 use numax_introspect::KeyQuery;
+use numax_relay::Links;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

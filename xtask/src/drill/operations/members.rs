@@ -5,8 +5,8 @@ use crate::drill::Drill;
 use crate::drill::jobs::DELAY_MS;
 use crate::drill::model::now_ms;
 use crate::drill::nodes::{BACKUPS, NAMES, Node};
-use crate::drill::script::poll;
 use anyhow::{Context, Result, ensure};
+use numax_harness::retry;
 
 /// Starts two or three nodes, some of them voters, and publishes the first release.
 pub fn start_cluster(drill: &mut Drill) -> Result<()> {
@@ -158,7 +158,7 @@ fn return_revoked(drill: &mut Drill, node: Node, flags: &str) -> Result<()> {
     drill.run_command(&format!("echo '{line}' | numax import - --data {node}"))?;
     drill.cluster.launch_with(node, &format!("{flags} {}", drill.cluster.settings()))?;
     drill.cluster.script.record("sleep 5");
-    let links = poll(drill.cluster.script.timeout(), || {
+    let links = retry(drill.cluster.script.timeout(), || {
         let is_refused = drill.cluster.status(node)?["state"] == "revoked";
         let peer = drill.cluster.running().first().copied().context("no node is running")?;
         let links = drill.cluster.links(peer)?;

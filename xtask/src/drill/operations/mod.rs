@@ -14,7 +14,7 @@ mod undo;
 pub use backups::note_time;
 
 use super::Drill;
-use crate::chaos::random::Random;
+use crate::random::Random;
 use anyhow::Result;
 
 #[derive(Clone, Copy)]

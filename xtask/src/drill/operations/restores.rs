@@ -4,8 +4,8 @@ use super::{backups, members};
 use crate::drill::Drill;
 use crate::drill::model::{Point, RELEASE, now_ms};
 use crate::drill::nodes::{BACKUPS, Node};
-use crate::drill::script::poll;
 use anyhow::{Context, Result, ensure};
+use numax_harness::retry;
 
 /// Restores one node from a snapshot. Its peers send it the later writes.
 pub fn restore_node(drill: &mut Drill) -> Result<()> {
@@ -109,7 +109,7 @@ fn stop_all(drill: &mut Drill) -> Result<()> {
 /// Waits until a member has archived the cluster as it was last rebuilt. That takes at most 30 s.
 fn wait_for_archive(drill: &mut Drill) -> Result<()> {
     let start_ms = now_ms();
-    poll(drill.cluster.script.timeout(), || {
+    retry(drill.cluster.script.timeout(), || {
         drill.cluster.running().into_iter().try_for_each(|node| drill.read_status(node).map(drop))?;
         ensure!(drill.model.archived_ms >= drill.model.rebuilt_ms, "no node has archived its log");
         Ok(())

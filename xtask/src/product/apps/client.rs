@@ -1,14 +1,13 @@
 //! Sends the request of a case with curl, and describes one aspect of the response.
 
 use super::upstream::Upstream;
-use crate::cluster::{AGREE, Node};
 use anyhow::{Context, Result, bail};
+use numax_harness::{AGREE, Node, wait_for, wait_until};
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::Read;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
 /// The client of one app.
 pub struct Client<'a> {
@@ -83,26 +82,21 @@ impl Client<'_> {
     /// Waits until what the node has logged since the request contains the pattern.
     fn observe_log(&self, request: &str, pattern: &str) -> Result<(String, Response)> {
         let (start, pattern) = (self.node.log().len(), format!("…{pattern}…"));
-        let (response, began) = (self.send(request, || Ok(()))?, Instant::now());
-        let is_logged = || self.node.log().get(start..).is_some_and(|log| super::matches(&pattern, log));
-        while !is_logged() && began.elapsed() < AGREE {
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        let value = if is_logged() { "logged" } else { "not logged" };
+        let response = self.send(request, || Ok(()))?;
+        let is_logged = || Ok(self.node.log().get(start..).is_some_and(|log| super::matches(&pattern, log)));
+        let value = wait_until("it is logged", AGREE, is_logged).map_or("not logged", |()| "logged");
         Ok((format!("{} {value}", response.status()), response))
     }
 
     /// The line of the node's log that has the response's error id. The node writes its log in the background.
     pub fn log_line(&self, response: &Response) -> Option<String> {
-        let (id, began) = (response.header("numax-error-id")?, Instant::now());
-        while began.elapsed() < AGREE {
+        let id = response.header("numax-error-id")?;
+        let find = || {
             let log = self.node.log();
-            if let Some(line) = log.split_inclusive('\n').find(|it| it.contains(&id) && it.ends_with('\n')) {
-                return Some(line.trim_end().into());
-            }
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        None
+            let line = log.split_inclusive('\n').find(|it| it.contains(&id) && it.ends_with('\n'));
+            Ok(line.map(|line| line.trim_end().to_owned()))
+        };
+        wait_for("the error is logged", AGREE, find).ok()
     }
 
     fn send(&self, request: &str, on_first_byte: impl FnOnce() -> Result<()>) -> Result<Response> {

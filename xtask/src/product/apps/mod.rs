@@ -4,12 +4,12 @@ mod client;
 mod upstream;
 
 use super::Bench;
-use crate::cluster::Node;
 use crate::setup::Language;
 use crate::shell;
 use crate::tools::Unavailable;
 use anyhow::{Context, Result, bail, ensure};
 use client::Client;
+use numax_harness::Node;
 use std::fs;
 use std::path::{Path, PathBuf};
 use upstream::Upstream;

@@ -113,7 +113,7 @@ fn with_clocks_two_hours_apart_jobs_run_once_and_only_delayed_ones_move() {
         return numax_testing::skip("shifting a clock needs Linux and a C compiler");
     }
     let app = App::new("");
-    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/../../xtask/src/chaos/clock.c");
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/../../xtask/src/soak/clock.c");
     let compiler = Command::new("cc")
         .args(["-shared", "-fPIC", "-o", "clock.so", source])
         .current_dir(app.site.path())

@@ -1,8 +1,9 @@
 //! Clients: each talks to one node, over HTTP, and writes down what it tried and what it was told.
 
 use super::history::{History, Sure};
-use super::random::Random;
-use crate::cluster::State;
+use crate::random::Random;
+use numax_harness::State;
+use numax_harness::http::ask_within;
 use parking_lot::{Mutex, MutexGuard};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -70,15 +71,8 @@ impl Target {
 
 /// Sends a request to a node; none if no good answer came.
 pub fn ask(http: SocketAddr, method: &str, path: &str) -> Option<State> {
-    let agent: ureq::Agent = ureq::Agent::config_builder().timeout_global(Some(PATIENCE)).build().into();
-    let url = format!("http://{http}{path}");
-    let answer = match method {
-        "GET" => agent.get(&url).call(),
-        "POST" => agent.post(&url).send_empty(),
-        "PUT" => agent.put(&url).send_empty(),
-        _ => agent.delete(&url).call(),
-    };
-    answer.ok().and_then(|answer| State::read(answer).ok())
+    let reply = ask_within(PATIENCE, method, &format!("http://{http}{path}"), None).ok()?;
+    State::of(&reply).ok()
 }
 
 /// A client at work as long as it `goes_on`.

@@ -1,18 +1,17 @@
-//! Nodes as processes: `numax run` started, asked over HTTP, killed and started again.
+//! A node as a process, which a test starts, queries, kills and starts again.
 
-use anyhow::{Context, Result, bail};
-use numax_harness::{Process, log_tail, reserve_address, wrapped_node_command};
+use crate::http::{self, Reply};
+use crate::{Process, log_tail, reserve_address, wait_for, wait_until, wrapped_node_command};
+use anyhow::{Context, Result, ensure};
 use std::ffi::OsString;
 use std::fs::File;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::process::{Command, ExitStatus, Stdio};
+use std::time::Duration;
 
-/// How long nodes may take to agree. They need about a second; a busy machine needs more.
-pub const AGREE: Duration = Duration::from_secs(60);
-const POLL: Duration = Duration::from_millis(50);
+/// How long a node may take to respond to a request.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// One node: its folder, its addresses, and its process while it runs.
 pub struct Node {
@@ -38,26 +37,6 @@ pub struct Node {
     process: Option<Process>,
     /// Locks that keep other nodes off its ports.
     _ports: [File; 2],
-}
-
-/// An answer as it came.
-#[derive(Debug)]
-pub struct Answer {
-    /// Its status.
-    pub status: u16,
-    /// Its content type without parameters; empty if it has none.
-    pub kind: String,
-    /// Its body.
-    pub body: String,
-}
-
-/// What the example guests answer.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct State {
-    /// The counter.
-    pub visits: u64,
-    /// The set, sorted.
-    pub languages: Vec<String>,
 }
 
 impl Node {
@@ -139,6 +118,12 @@ impl Node {
         Ok(())
     }
 
+    /// Starts the process, and waits until it is ready.
+    pub fn launch(&mut self) -> Result<()> {
+        self.start()?;
+        self.ready()
+    }
+
     /// Waits until it answers HTTP.
     pub fn ready(&mut self) -> Result<()> {
         self.wait_for_status(|status| status == 200)
@@ -147,7 +132,7 @@ impl Node {
     /// Waits until it responds to `GET /` with such a status.
     pub fn wait_for_status(&mut self, is_wanted: fn(u16) -> bool) -> Result<()> {
         let process = self.process.as_mut().with_context(|| format!("node {} does not run", self.name))?;
-        let is_ready = || ask(self.http, "GET", "/").is_ok_and(|answer| is_wanted(answer.status));
+        let is_ready = || ask(self.http, "GET", "/", None).is_ok_and(|answer| is_wanted(answer.status));
         process.wait_until_ready(Some(&self.log), is_ready).with_context(|| format!("node {}", self.name))
     }
 
@@ -161,16 +146,7 @@ impl Node {
 
     /// Waits until the process ends.
     pub fn wait(&mut self, limit: Duration) -> Result<ExitStatus> {
-        let start = Instant::now();
-        loop {
-            if let Some(status) = self.ended()? {
-                return Ok(status);
-            }
-            if start.elapsed() > limit {
-                bail!("node {} did not end within {limit:?}; its log:\n{}", self.name, self.tail());
-            }
-            sleep(POLL);
-        }
+        wait_for("the process has ended", limit, || self.ended()).map_err(|error| self.explain(&error))
     }
 
     /// SIGKILL: nothing of the process runs afterwards.
@@ -184,60 +160,67 @@ impl Node {
 
     /// SIGTERM.
     pub fn terminate(&self) -> Result<()> {
-        self.signal("-TERM")
-    }
-
-    /// SIGKILL while others still use the node; [`Node::kill`] then takes the process away.
-    pub fn signal_kill(&self) -> Result<()> {
-        self.signal("-KILL")
+        self.signal("TERM")
     }
 
     /// The id of its process.
     pub fn pid(&self) -> Result<u32> {
-        self.process
-            .as_ref()
-            .map(|process| process.0.id())
-            .with_context(|| format!("node {} does not run", self.name))
+        Ok(self.process()?.0.id())
     }
 
     /// A size from `/proc/PID/status`, such as `VmRSS`, in bytes.
     pub fn memory(&self, field: &str) -> Result<u64> {
-        numax_harness::memory(self.pid()?, field)
+        crate::memory(self.pid()?, field)
     }
 
-    /// A signal by its name, with a hyphen before it.
-    pub fn signal(&self, signal: &str) -> Result<()> {
-        crate::shell::run(Command::new("kill").args([signal, &self.pid()?.to_string()]))
+    /// Sends a signal such as `STOP`. After `KILL`, call [`Node::kill`] before the next start.
+    pub fn signal(&self, name: &str) -> Result<()> {
+        self.process()?.signal(name)
     }
 
-    /// Increments the counter and gives the state that the node answered with.
-    pub fn visit(&self, by: u64) -> Result<State> {
-        let url = format!("http://{}/visits?by={by}", self.http);
-        let answer = agent().post(&url).send_empty().with_context(|| format!("POST {url}"))?;
-        State::read(answer)
+    fn process(&self) -> Result<&Process> {
+        self.process.as_ref().with_context(|| format!("node {} does not run", self.name))
     }
 
-    /// The state as the node sees it now.
-    pub fn state(&self) -> Result<State> {
-        let url = format!("http://{}/", self.http);
-        State::read(agent().get(&url).call().with_context(|| format!("GET {url}"))?)
+    /// A request without a body. No status is an error, and the target is sent as it is.
+    pub fn ask(&self, method: &str, target: &str) -> Result<Reply> {
+        ask(self.http, method, target, None)
     }
 
-    /// A request without a body; any status is an answer. The target goes out as it is.
-    pub fn ask(&self, method: &str, target: &str) -> Result<Answer> {
-        ask(self.http, method, target)
+    /// A request with a body. No status is an error.
+    pub fn post(&self, target: &str, body: &str) -> Result<Reply> {
+        ask(self.http, "POST", target, Some(body))
     }
 
-    /// A request with a body; any status is an answer.
-    pub fn post(&self, target: &str, body: &str) -> Result<Answer> {
-        let url = format!("http://{}{target}", self.http);
-        let request = agent().post(&url).config().http_status_as_error(false).build();
-        let mut answer = request.send(body).with_context(|| format!("POST {url}"))?;
-        Ok(Answer {
-            status: answer.status().as_u16(),
-            kind: String::new(),
-            body: answer.body_mut().read_to_string()?,
-        })
+    /// Runs a `numax` command on its datastore, and returns the output.
+    pub fn command(&self, arguments: &[&str]) -> Result<String> {
+        let mut command = Command::new(&self.numax);
+        command.current_dir(&self.home).stdin(Stdio::null());
+        let output = command.args(arguments).arg("--data").arg(&self.data).output()?;
+        let error = String::from_utf8_lossy(&output.stderr);
+        ensure!(
+            output.status.success(),
+            "numax {} failed on node {}: {error}",
+            arguments.join(" "),
+            self.name
+        );
+        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    }
+
+    /// The same with `--json`.
+    pub fn json(&self, arguments: &[&str]) -> Result<serde_json::Value> {
+        Ok(serde_json::from_str(&self.command(&[arguments, &["--json"]].concat())?)?)
+    }
+
+    /// Like [`wait_until`]. An error names this node, and quotes the end of its log.
+    pub fn until(&self, what: &str, timeout: Duration, holds: impl FnMut() -> Result<bool>) -> Result<()> {
+        wait_until(what, timeout, holds).map_err(|error| self.explain(&error))
+    }
+
+    /// Adds the node's name and the end of its log to an error.
+    #[must_use]
+    pub fn explain(&self, error: &anyhow::Error) -> anyhow::Error {
+        anyhow::anyhow!("node {}: {error:#}; its log:\n{}", self.name, self.tail())
     }
 
     /// The end of its log, for messages.
@@ -251,55 +234,6 @@ impl Node {
     }
 }
 
-impl State {
-    /// Reads an answer of a guest.
-    pub fn read(mut answer: ureq::http::Response<ureq::Body>) -> Result<Self> {
-        let text = answer.body_mut().read_to_string()?;
-        let json: serde_json::Value =
-            serde_json::from_str(&text).with_context(|| format!("not JSON: {text:?}"))?;
-        let visits = json["visits"].as_u64().with_context(|| format!("no visits in {text:?}"))?;
-        let languages = json["languages"].as_array().with_context(|| format!("no languages in {text:?}"))?;
-        let languages = languages.iter().filter_map(|l| l.as_str()).map(str::to_string).collect();
-        Ok(Self { visits, languages })
-    }
-}
-
-/// Waits until every node answers with the same state, and that state is `wanted`.
-pub fn agree(nodes: &[&Node], wanted: &State) -> Result<Duration> {
-    let start = Instant::now();
-    loop {
-        let states: Vec<_> = nodes.iter().map(|node| node.state()).collect();
-        if states.iter().all(|state| state.as_ref().is_ok_and(|state| state == wanted)) {
-            return Ok(start.elapsed());
-        }
-        if start.elapsed() > AGREE {
-            let seen: String = nodes
-                .iter()
-                .zip(&states)
-                .map(|(node, state)| match state {
-                    Ok(state) => format!("  {}: {state:?}\n", node.name),
-                    Err(error) => format!("  {}: {error:#}\n{}", node.name, node.tail()),
-                })
-                .collect();
-            bail!("the nodes do not agree on {wanted:?} after {AGREE:?}:\n{seen}");
-        }
-        sleep(POLL);
-    }
-}
-
-fn ask(address: SocketAddr, method: &str, target: &str) -> Result<Answer> {
-    let request = ureq::http::Request::builder().method(method).uri(format!("http://{address}{target}"));
-    let agent = agent();
-    let request = agent.configure_request(request.body(())?).http_status_as_error(false).build();
-    let mut answer = agent.run(request).with_context(|| format!("{method} {target}"))?;
-    let kind = answer.headers().get("content-type").and_then(|kind| kind.to_str().ok()).unwrap_or_default();
-    Ok(Answer {
-        status: answer.status().as_u16(),
-        kind: kind.split(';').next().unwrap_or_default().into(),
-        body: answer.body_mut().read_to_string()?,
-    })
-}
-
-fn agent() -> ureq::Agent {
-    ureq::Agent::config_builder().timeout_global(Some(Duration::from_secs(20))).build().into()
+fn ask(address: SocketAddr, method: &str, target: &str, body: Option<&str>) -> Result<Reply> {
+    http::ask_within(REQUEST_TIMEOUT, method, &format!("http://{address}{target}"), body)
 }

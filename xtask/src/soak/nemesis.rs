@@ -2,19 +2,16 @@
 
 use super::client::{Shared, Target, ask, work};
 use super::clock::Clock;
-use super::random::Random;
-use crate::cluster::Node;
+use crate::random::Random;
 use crate::shell;
-use crate::small_disk::SmallDisk;
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, bail};
+use numax_harness::{AGREE, Node};
+use numax_testing::SmallDisk;
 use std::path::Path;
 use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 use std::{fmt, fs};
-
-/// How long something may take that a node does in a second when all is well.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// One kind of trouble.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -88,13 +85,13 @@ impl Victim {
             Nemesis::Kill => {
                 self.node.kill()?;
                 sleep(Duration::from_millis(random.up_to(1_500)));
-                self.start()
+                self.node.launch()
             }
             Nemesis::Pause => {
-                self.node.signal("-STOP")?;
+                self.node.signal("STOP")?;
                 let longest = if random.up_to(4) == 0 { 18_000 } else { 4_000 };
                 sleep(Duration::from_millis(200 + random.up_to(longest)));
-                self.node.signal("-CONT")
+                self.node.signal("CONT")
             }
             Nemesis::Clock => self.jump(random),
             Nemesis::Full => self.fill(target, random),
@@ -108,13 +105,7 @@ impl Victim {
     /// Ends it in order.
     pub fn stop(&mut self) -> Result<()> {
         self.node.terminate()?;
-        self.node.wait(PATIENCE).map(drop)
-    }
-
-    /// Starts it and waits until it responds.
-    pub fn start(&mut self) -> Result<()> {
-        self.node.start()?;
-        self.node.ready()
+        self.node.wait(AGREE).map(drop)
     }
 
     /// Forward by up to an hour or back by up to three minutes: certificates that were made today must still be valid.
@@ -133,7 +124,7 @@ impl Victim {
         let start = Instant::now();
         let (mut answered, mut silent) = (0_u64, None);
         while start.elapsed() < lasts && silent.is_none() {
-            disk.fill()?;
+            disk.fill(0);
             match self.node.ask("GET", "/") {
                 Ok(answer) if answer.status == 200 => answered += 1,
                 other => silent = Some((start.elapsed(), format!("{other:?}"))),
@@ -147,18 +138,13 @@ impl Victim {
                 self.node.tail()
             )
         });
-        disk.free()?;
+        disk.free();
         if let Some(wrong) = wrong {
             bail!("{wrong}");
         }
-        let wrote = until(|| ask(target.http, "PUT", "/languages/rust").is_some());
-        ensure!(
-            wrote,
-            "{} takes no writes after its disk was full; its log:\n{}",
-            self.node.name,
-            self.node.tail()
-        );
-        Ok(())
+        self.node.until("it takes writes again", AGREE, || {
+            Ok(ask(target.http, "PUT", "/languages/rust").is_some())
+        })
     }
 
     /// Copies the stopped datastore or its disk, lets the node take writes for a while, and puts the copy back.
@@ -169,19 +155,19 @@ impl Victim {
             Some(disk) => disk.unmounted(|image| copy(image, &old))?,
             None => copy(&self.node.data, &old)?,
         }
-        self.start()?;
+        self.node.launch()?;
         sleep(Duration::from_millis(500 + random.up_to(2_000)));
         target.going_back(|| {
             hand_over(&self.node, others, random)?;
             // A node that ends in order leaves the next process the right to go on under its origin.
             if random.up_to(1) == 0 { self.stop() } else { self.node.kill() }?;
             match &self.small_disk {
-                Some(disk) => disk.unmounted(|image| Ok(fs::rename(&old, image)?))?,
+                Some(disk) => disk.unmounted(|image| fs::rename(&old, image))?,
                 None => {
                     fs::remove_dir_all(&self.node.data).and_then(|()| fs::rename(&old, &self.node.data))?
                 }
             }
-            self.start()
+            self.node.launch()
         })
     }
 
@@ -191,7 +177,7 @@ impl Victim {
         self.stop()?;
         copy(&self.node.data, &clone.data)?;
         clone.start()?;
-        self.start()?;
+        self.node.launch()?;
         clone.ready()?;
         let end = Instant::now() + Duration::from_millis(1_000 + random.up_to(4_000));
         work(shared, &Target::new(clone.http), Random::new(random.next()), || Instant::now() < end);
@@ -213,15 +199,14 @@ impl Victim {
         let said = |node: &Node, words: &str| node.log().get(from..).is_some_and(|log| log.contains(words));
         let mut cuts = 0;
         self.node.start()?;
-        let began = until(|| said(&self.node, "starting a state transfer"));
-        ensure!(began, "no transfer begins:\n{}", self.node.tail());
+        self.node.until("a transfer begins", AGREE, || Ok(said(&self.node, "starting a state transfer")))?;
         while cuts < 5 {
             sleep(Duration::from_millis(random.up_to(100 + 200 * cuts)));
-            others.iter().try_for_each(|other| other.signal("-STOP"))?;
+            others.iter().try_for_each(|other| other.signal("STOP"))?;
             // Pages reach the engine within a second: sometimes they have, sometimes not.
             sleep(Duration::from_millis(random.up_to(2_000)));
             self.node.kill()?;
-            others.iter().try_for_each(|other| other.signal("-CONT"))?;
+            others.iter().try_for_each(|other| other.signal("CONT"))?;
             let ended = said(&self.node, "the state transfer is complete");
             self.node.start()?;
             if ended {
@@ -238,26 +223,15 @@ impl Victim {
 fn hand_over(node: &Node, others: &[&Node], random: &mut Random) -> Result<()> {
     let marker = format!("marker{}", random.next());
     for (method, there) in [("PUT", true), ("DELETE", false)] {
-        let wrote = until(|| ask(node.http, method, &format!("/languages/{marker}")).is_some());
-        ensure!(wrote, "{} takes no writes:\n{}", node.name, node.tail());
+        node.until("it takes writes", AGREE, || {
+            Ok(ask(node.http, method, &format!("/languages/{marker}")).is_some())
+        })?;
         for other in others {
             let shows = || ask(other.http, "GET", "/").map(|state| state.languages.contains(&marker));
-            ensure!(until(|| shows() == Some(there)), "{} does not get what {} wrote", other.name, node.name);
+            other.until(&format!("it has what {} wrote", node.name), AGREE, || Ok(shows() == Some(there)))?;
         }
     }
     Ok(())
-}
-
-/// Waits until something is so; `false` if it takes too long.
-pub fn until(mut so: impl FnMut() -> bool) -> bool {
-    let start = Instant::now();
-    while !so() {
-        if start.elapsed() > PATIENCE {
-            return false;
-        }
-        sleep(Duration::from_millis(50));
-    }
-    true
 }
 
 fn copy(from: &Path, to: &Path) -> Result<()> {

@@ -1,19 +1,18 @@
 //! Configures, starts and queries the nodes of a soak test.
 
 use super::load::HOSTILE_PATHS;
-use super::relay::Relays;
+use super::nemesis::Victim;
+use super::network::Network;
 use super::resources::LOG_BUDGET;
-use crate::chaos::nemesis::{Victim, until};
-use crate::cluster::Node;
-use crate::{foreground, setup, shell};
-use anyhow::{Context, Result, ensure};
-use serde_json::Value;
+use crate::setup;
+use anyhow::{Context, Result};
+use numax_harness::{AGREE, Node, http};
 use std::fs;
 use std::path::Path;
 
 /// Starts nodes that run the example guest and the hostile guest, and find each other through a discovery file.
-/// Each is reached through one of the `relays`.
-pub fn start(numax: &Path, home: &Path, count: usize, relays: &Relays) -> Result<Vec<Victim>> {
+/// All their packets pass through the `network`.
+pub fn start(numax: &Path, home: &Path, count: usize, network: &Network) -> Result<Vec<Victim>> {
     // The nodes get copies, so that a build in the checkout cannot disturb a long run.
     let (built, visits) = (setup::guest(numax, setup::Language::Rust)?, home.join("visits.wasm"));
     fs::copy(&built, &visits)?;
@@ -33,7 +32,7 @@ pub fn start(numax: &Path, home: &Path, count: usize, relays: &Relays) -> Result
         node.flag("--config", config.display());
         node.flag("--observability-listen", "127.0.0.1:0");
         node.join(&[]);
-        let address = relays.add(node.cluster)?;
+        let address = network.attach(index, node.cluster);
         node.flag("--advertise", address);
         node.flag("--transport", "quic");
         addresses.push(address);
@@ -50,8 +49,7 @@ pub fn start(numax: &Path, home: &Path, count: usize, relays: &Relays) -> Result
     let seeds: String = addresses.iter().take(2).map(|address| format!("{address}\n")).collect();
     fs::write(peers, seeds)?;
     for victim in &mut victims {
-        victim.node.start()?;
-        victim.node.ready()?;
+        victim.node.launch()?;
     }
     Ok(victims)
 }
@@ -74,13 +72,6 @@ pub fn allow_peers(node: &Node, ids: &[String]) -> Result<()> {
     Ok(fs::rename(draft, node.data.with_file_name("numax.toml"))?)
 }
 
-/// Runs a `numax` command against a running node, and returns its JSON output.
-pub fn command(node: &Node, arguments: &[&str]) -> Result<Value> {
-    let mut command = shell::program(&node.numax);
-    command.args(arguments).args(["--json", "--data"]).arg(&node.data);
-    Ok(serde_json::from_str(&shell::output(&mut command)?)?)
-}
-
 /// Waits until all nodes have all batches, including those of the hostile module, which no client reads.
 pub fn wait_for_replication(victims: &[Victim]) -> Result<()> {
     for Victim { node: writer, .. } in victims {
@@ -88,8 +79,8 @@ pub fn wait_for_replication(victims: &[Victim]) -> Result<()> {
         let marker = format!("end-{}", writer.name);
         writer.ask("PUT", &format!("/languages/{marker}"))?;
         for Victim { node, .. } in victims {
-            let has_marker = until(|| node.state().is_ok_and(|state| state.languages.contains(&marker)));
-            ensure!(has_marker, "{} does not receive the last write of {}", node.name, writer.name);
+            let has_marker = || Ok(node.state().is_ok_and(|state| state.languages.contains(&marker)));
+            node.until(&format!("it has the last write of {}", writer.name), AGREE, has_marker)?;
         }
     }
     Ok(())
@@ -99,7 +90,7 @@ pub fn wait_for_replication(victims: &[Victim]) -> Result<()> {
 pub fn metric(node: &Node, series: &str) -> Result<f64> {
     let log = node.log();
     let url = log.lines().rev().find_map(|line| line.strip_prefix("metrics on "));
-    let (_, text) = foreground::ask("GET", url.context("the node serves no metrics")?, "")?;
+    let text = http::ask("GET", url.context("the node serves no metrics")?, "")?.body;
     let value = text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
     Ok(value.with_context(|| format!("there is no metric {series}"))?.parse()?)
 }

@@ -1,6 +1,6 @@
 //! Samples the memory, file descriptors and disk use of the nodes, and checks their growth.
 
-use crate::chaos::nemesis::Victim;
+use super::nemesis::Victim;
 use crate::shell;
 use crate::statistics::median;
 use anyhow::{Result, bail, ensure};

@@ -1,9 +1,10 @@
 //! The soak test's clients. Each sends at a fixed rate, and skips the requests for which it is late.
 
-use crate::chaos::client::{Shared, Target, ask};
-use crate::chaos::history::Sure;
-use crate::cluster::State;
+use super::client::{Shared, Target, ask};
+use super::history::Sure;
 use anyhow::{Result, ensure};
+use numax_harness::State;
+use numax_harness::http::client;
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::atomic::AtomicU64;
@@ -101,11 +102,10 @@ pub fn call_hostile_module(shared: &Shared, targets: &[Target], counts: &Counts)
     for tick in ticks(shared, Duration::from_secs(1)) {
         let path = HOSTILE_PATHS[tick % HOSTILE_PATHS.len()];
         let http = targets[tick / HOSTILE_PATHS.len() % targets.len()].http;
-        let request = ureq::get(format!("http://{http}{path}")).config();
         // A throttled module uses little CPU, so it runs until its client leaves.
-        let response = request.timeout_global(Some(Duration::from_secs(2))).build().call();
+        let response = client(Duration::from_secs(2)).get(format!("http://{http}{path}")).call();
         counts.hostile.fetch_add(1, SeqCst);
-        if matches!(response, Err(ureq::Error::StatusCode(500))) {
+        if response.is_ok_and(|response| response.status() == 500) {
             counts.stopped.fetch_add(1, SeqCst);
         }
     }

@@ -7,6 +7,8 @@
 //! The relay carries QUIC and not TCP because a QUIC node dials from the port on which it listens. The source address of a
 //! packet therefore names its sender. A TCP connection comes from a random port, and its sender is hidden inside TLS.
 
+#![forbid(unsafe_code)]
+
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;

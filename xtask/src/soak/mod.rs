@@ -2,20 +2,31 @@
 //!
 //! The amount of live data stays constant, so a resource that keeps growing is a leak. The first node is never
 //! restarted, because a restart would hide one. No check depends on throughput or latency.
+//!
+//! `--storm` runs the short schedule of [`storm`] instead.
 
+mod check;
+mod client;
+mod clock;
 mod faults;
+mod history;
 mod load;
+mod nemesis;
+mod network;
 mod nodes;
-mod relay;
 mod resources;
+mod storm;
 
-use super::client::{Shared, Target};
-use super::nemesis::{Victim, until};
-use super::random::Random;
+pub use storm::Storm;
+
+use crate::random::Random;
 use crate::{setup, shell};
 use anyhow::{Context, Result, ensure};
+use client::{Shared, Target};
 use faults::{Fault, Injector};
-use relay::Relays;
+use nemesis::Victim;
+use network::Network;
+use numax_harness::AGREE;
 use resources::Monitor;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -25,9 +36,18 @@ use std::time::{Duration, Instant};
 /// Options of `cargo xtask soak`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// How long to run. Growth is checked in runs of at least 20 minutes.
-    #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..))]
-    minutes: u32,
+    /// How long to run [default: 60, or 20 seconds with --storm]. Growth is checked in runs of at least 20 minutes.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    minutes: Option<u32>,
+    /// Run the short schedule, with faults of clocks and disks.
+    #[arg(long, conflicts_with = "rate")]
+    storm: bool,
+    /// The durability of a storm's nodes. With `none`, the run should find lost writes.
+    #[arg(long, requires = "storm", default_value = "interval", value_parser = ["fsync", "interval", "none"])]
+    durability: String,
+    /// The storage engine of a storm's nodes.
+    #[arg(long, requires = "storm", default_value = "redb", value_parser = ["redb", "fjall", "sled"])]
+    engine: String,
     /// Writes per second, for all nodes together.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     rate: u32,
@@ -46,24 +66,37 @@ pub struct Options {
 pub fn run(options: &Options) -> Result<()> {
     let numax = setup::given_or_release(options.program.as_deref())?;
     let home = tempfile::Builder::new().prefix("numax-soak-").tempdir()?;
-    let result = soak(options, &numax, home.path());
+    let schedule = if options.storm { run_storm } else { soak };
+    let result = schedule(options, &numax, home.path());
     if result.is_err() {
         eprintln!("   the nodes' folders are kept: {}", home.keep().display());
     }
     result
 }
 
+fn run_storm(options: &Options, numax: &Path, home: &Path) -> Result<()> {
+    let storm = Storm {
+        nodes: options.nodes.into(),
+        seed: options.seed,
+        lasts: options.minutes.map_or(Duration::from_secs(20), |minutes| Duration::from_secs(60) * minutes),
+        durability: &options.durability,
+        engine: &options.engine,
+        long: true,
+    };
+    storm.run(numax, &setup::guest(numax, setup::Language::Rust)?, home)
+}
+
 fn soak(options: &Options, numax: &Path, home: &Path) -> Result<()> {
-    let relays = Relays::new(options.seed);
+    let network = Network::start(options.nodes.into(), Random::new(options.seed))?;
     let mut victims =
-        shell::step("start the cluster", || nodes::start(numax, home, options.nodes.into(), &relays))?;
+        shell::step("start the cluster", || nodes::start(numax, home, options.nodes.into(), &network))?;
     let targets: Vec<Target> = victims.iter().map(|victim| Target::new(victim.node.http)).collect();
     let shared = Shared::new();
-    let mut injector = Injector::new(&victims, &shared, &targets, &relays, Random::new(options.seed))?;
+    let mut injector = Injector::new(&victims, &shared, &targets, &network, Random::new(options.seed))?;
     let mut monitor = Monitor::new(victims.len())?;
     let counts = load::Counts::default();
     let interval = Duration::from_secs(options.nodes.into()) / options.rate;
-    let duration = Duration::from_secs(60) * options.minutes;
+    let duration = Duration::from_secs(60) * options.minutes.unwrap_or(60);
 
     let start = Instant::now();
     let faults = std::thread::scope(|scope| {
@@ -79,17 +112,18 @@ fn soak(options: &Options, numax: &Path, home: &Path) -> Result<()> {
     let minutes = start.elapsed().as_secs_f64() / 60.0;
     println!("soak: {} nodes, {minutes:.1} minutes, seed {}", options.nodes, options.seed);
     println!("{counts}");
-    let packets = relays.counts();
+    let packets = network.counts();
     println!("packets between nodes: {} sent, {} dropped", packets.received, packets.dropped);
     let growth = monitor.report(&victims);
     let faults: Vec<String> = faults?.iter().map(|(fault, count)| format!("{fault} {count}")).collect();
     println!("faults: {}", faults.join(", "));
 
-    check_writes(&shared, &victims)?;
+    check::writes(&shared, &victims)?;
     counts.check()?;
     for Victim { node, .. } in &victims {
-        let is_within_budget = until(|| !resources::Disk::of(&node.data).is_over_budget());
-        ensure!(is_within_budget, "the log of {} is over its budget after the load ended", node.name);
+        node.until("its log is within budget", AGREE, || {
+            Ok(!resources::Disk::of(&node.data).is_over_budget())
+        })?;
         ensure!(!node.log().contains("panicked at host/"), "{} panicked; see its log.txt", node.name);
     }
     let transfers: usize = victims
@@ -98,7 +132,7 @@ fn soak(options: &Options, numax: &Path, home: &Path) -> Result<()> {
         .sum();
     println!("state transfers: {transfers}");
     nodes::wait_for_replication(&victims)?;
-    super::same_rows(numax, &mut victims)?;
+    check::rows(numax, &mut victims)?;
     growth?;
     println!("soak: passed");
     Ok(())
@@ -123,19 +157,4 @@ fn inject_faults(
         *counts.entry(fault).or_default() += 1;
     }
     Ok(counts)
-}
-
-/// Compares the state on which the nodes converge with the responses that the clients got.
-fn check_writes(shared: &Shared, victims: &[Victim]) -> Result<()> {
-    let state = super::agreed(victims)?;
-    // The guest adds its own language with each increment.
-    let elements = state.languages.into_iter().filter(|name| name != "rust").collect();
-    let history = shared.history();
-    let verdict = history.check(state.visits, &elements);
-    let (value, least, most) = verdict.counter;
-    println!("lost elements: {}; counter: {value}, allowed {least} to {most}", verdict.lost.len());
-    ensure!(verdict.broken() == 0, "the final state contradicts the responses: {verdict:?}");
-    let examples: Vec<_> = history.wrong.iter().take(5).collect();
-    ensure!(examples.is_empty(), "{} responses were wrong, such as {examples:?}", history.wrong.len());
-    Ok(())
 }

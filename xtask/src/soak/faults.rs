@@ -1,12 +1,12 @@
 //! The faults of a soak test. Each fails the run if it does not take effect.
 
-use super::nodes::{allow_peers, command, metric, write_hostile_policy};
-use super::relay::Relays;
-use crate::chaos::client::{Shared, Target};
-use crate::chaos::nemesis::{Nemesis, Victim, until};
-use crate::chaos::random::Random;
-use crate::cluster::Node;
+use super::client::{Shared, Target};
+use super::nemesis::{Nemesis, Victim};
+use super::network::Network;
+use super::nodes::{allow_peers, metric, write_hostile_policy};
+use crate::random::Random;
 use anyhow::{Context, Result, ensure};
+use numax_harness::{AGREE, Node};
 use std::fmt;
 use std::time::{Duration, Instant};
 
@@ -63,7 +63,7 @@ impl fmt::Display for Fault {
 pub struct Injector<'a> {
     shared: &'a Shared,
     targets: &'a [Target],
-    relays: &'a Relays,
+    network: &'a Network,
     node_ids: Vec<String>,
     random: Random,
 }
@@ -74,11 +74,11 @@ impl<'a> Injector<'a> {
         victims: &[Victim],
         shared: &'a Shared,
         targets: &'a [Target],
-        relays: &'a Relays,
+        network: &'a Network,
         random: Random,
     ) -> Result<Self> {
         let node_ids = victims.iter().map(|victim| node_id(&victim.node)).collect::<Result<_>>()?;
-        Ok(Self { shared, targets, relays, node_ids, random })
+        Ok(Self { shared, targets, network, node_ids, random })
     }
 
     /// Injects a fault and repairs it. A partition is healed early if the run reaches its `end`.
@@ -95,28 +95,25 @@ impl<'a> Injector<'a> {
             Fault::Crash => (0..=self.random.up_to(2))
                 .try_for_each(|_| victim.suffer(Nemesis::Kill, clients, &[], &mut self.random).map(drop)),
             Fault::Partition => self.partition(victims, index, end),
-            Fault::Restart => victim.stop().and_then(|()| victim.start()),
+            Fault::Restart => victim.stop().and_then(|()| victim.node.launch()),
             Fault::Pause => victim.suffer(Nemesis::Pause, clients, &[], &mut self.random).map(drop),
             Fault::PacketLoss => self.lose_packets(),
         }
     }
 
     fn lose_packets(&mut self) -> Result<()> {
-        let before = self.relays.counts().dropped;
-        self.relays.set_loss(LOSS_PERCENT);
+        let before = self.network.counts().dropped;
+        self.network.set_loss(LOSS_PERCENT);
         std::thread::sleep(Duration::from_secs(5 + self.random.up_to(10)));
-        self.relays.set_loss(0);
-        ensure!(
-            self.relays.counts().dropped > before,
-            "no packet was dropped; the nodes bypass their relays"
-        );
+        self.network.set_loss(0);
+        ensure!(self.network.counts().dropped > before, "no packet was dropped; the nodes bypass the relay");
         Ok(())
     }
 
     fn partition(&mut self, victims: &mut [Victim], index: usize, end: Instant) -> Result<()> {
         let node = &victims[index].node;
         allow_peers(node, &self.node_ids[index..=index])?;
-        ensure!(until(|| is_connected(node) == Some(false)), "{} keeps its links", node.name);
+        node.until("it has no links", AGREE, || Ok(is_connected(node) == Some(false)))?;
         self.inject(Fault::Crash, victims, end)?;
 
         // During a long partition the peers trim their logs, so the node needs a state transfer.
@@ -125,33 +122,26 @@ impl<'a> Injector<'a> {
 
         let node = &victims[index].node;
         allow_peers(node, &self.node_ids)?;
-        ensure!(
-            until(|| is_connected(node) == Some(true)),
-            "{} does not reconnect:\n{}",
-            node.name,
-            node.tail()
-        );
-        Ok(())
+        node.until("it reconnects", AGREE, || Ok(is_connected(node) == Some(true)))
     }
 }
 
 fn reload(node: &Node, module: &str) -> Result<()> {
-    command(node, &["reload", module]).map(drop)
+    node.json(&["reload", module]).map(drop)
 }
 
 fn revoke(node: &Node) -> Result<()> {
     write_hostile_policy(node, false)?;
     reload(node, "hostile")?;
     let before = denials(node)?;
-    let is_denied =
-        until(|| node.ask("GET", "/writes").is_ok() && denials(node).is_ok_and(|now| now > before));
-    ensure!(is_denied, "{} does not deny writes after the grant was revoked", node.name);
+    let is_denied = || Ok(node.ask("GET", "/writes").is_ok() && denials(node).is_ok_and(|now| now > before));
+    node.until("it denies writes", AGREE, is_denied)?;
     write_hostile_policy(node, true)?;
     reload(node, "hostile")
 }
 
 fn node_id(node: &Node) -> Result<String> {
-    Ok(command(node, &["status"])?["id"].as_str().context("the status has no node id")?.to_owned())
+    Ok(node.json(&["status"])?["id"].as_str().context("the status has no node id")?.to_owned())
 }
 
 fn denials(node: &Node) -> Result<f64> {

@@ -21,7 +21,7 @@ impl Shim {
     /// Compiles it; an error says why this machine cannot.
     pub fn compile(home: &Path) -> Result<Self> {
         let library = home.join("clock.so");
-        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/chaos/clock.c");
+        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/soak/clock.c");
         let done = Command::new("cc")
             .args(["-shared", "-fPIC", "-O1", "-o"])
             .arg(&library)
