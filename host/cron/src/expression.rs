@@ -11,7 +11,10 @@ const FIFTY_YEARS_LEFT: Duration = Duration::from_secs(94_040_000_000);
 
 /// An expression whose time comes.
 #[derive(Clone, Debug)]
-pub struct Cron(Arc<croner::Cron>);
+pub struct Cron {
+    times: Arc<croner::Cron>,
+    is_periodic: bool,
+}
 
 impl Cron {
     /// Reads an expression.
@@ -25,11 +28,13 @@ impl Cron {
             .year(Year::Disallowed)
             .sloppy_ranges(true)
             .build();
-        let cron = parser.parse(text).map(Arc::new).map(Self).map_err(|error| {
+        let times = parser.parse(text).map(Arc::new).map_err(|error| {
             format!(
                 "{text:?} is not a cron expression of five fields (minute, hour, day, month, weekday): {error}"
             )
         })?;
+        let has_wildcard = |field: &str| field.starts_with('*') || field.eq_ignore_ascii_case("@hourly");
+        let cron = Self { times, is_periodic: text.split_whitespace().take(2).any(has_wildcard) };
         match cron.after(UNIX_EPOCH + FIFTY_YEARS_LEFT) {
             Some(_) => Ok(cron),
             None => {
@@ -38,11 +43,18 @@ impl Cron {
         }
     }
 
+    /// Whether its minute or its hour starts with `*`. Such an expression means a period rather than a time of day, so it follows
+    /// a clock that changes. Debian's cron has the same rule.
+    #[must_use]
+    pub fn is_periodic(&self) -> bool {
+        self.is_periodic
+    }
+
     /// Its first time after this one.
     pub fn after(&self, time: SystemTime) -> Option<SystemTime> {
         let seconds = time.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         let time = DateTime::from_timestamp(seconds.try_into().ok()?, 0)?;
-        let next = self.0.find_next_occurrence(&time, false).ok()?;
+        let next = self.times.find_next_occurrence(&time, false).ok()?;
         UNIX_EPOCH.checked_add(Duration::from_secs(next.timestamp().try_into().ok()?))
     }
 }

@@ -1,7 +1,8 @@
 //! A cron expression in a time zone.
 //!
-//! The expression matches local times, and each local time has exactly one instant. A time that the clocks repeat means its
-//! first instant. A time that they skip means the instant at which they jump.
+//! The expression matches local times. A [periodic](Cron::is_periodic) one matches whenever the clocks show such a time: twice in a
+//! repeated hour, and never in a skipped one. For any other, each local time has exactly one instant. A time that the clocks repeat
+//! means its first instant. A time that they skip means the instant at which they jump.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -101,18 +102,43 @@ impl Schedule {
     #[must_use]
     pub fn after(&self, time_ms: u64) -> Option<u64> {
         let time = i64::try_from(time_ms / 1000).ok()?;
-        let offset = self.zone.0.to_offset(Timestamp::from_second(time).ok()?);
-        let mut local =
-            UNIX_EPOCH + Duration::from_secs(u64::try_from(time + i64::from(offset.seconds())).unwrap_or(0));
-        // This repeats only within a repeated hour, whose local times have had their instants.
+        let next =
+            if self.cron.is_periodic() { self.next_shown(time)? } else { self.next_time_of_day(time)? };
+        u64::try_from(next).ok()?.checked_mul(1000)
+    }
+
+    /// The first instant after `time` at which the clocks show a matching time.
+    fn next_shown(&self, mut time: i64) -> Option<i64> {
+        // Each round searches until the zone's offset changes.
         loop {
-            local = self.cron.after(local)?;
-            let instant =
-                self.zone.instant(local.duration_since(UNIX_EPOCH).ok()?.as_secs().try_into().ok()?)?;
-            if instant > time {
-                return u64::try_from(instant).ok()?.checked_mul(1000);
+            let start = Timestamp::from_second(time + 1).ok()?;
+            let offset = i64::from(self.zone.0.to_offset(start).seconds());
+            let instant = self.next_local(time + offset)? - offset;
+            match self.zone.0.following(start).next().map(|change| change.timestamp().as_second()) {
+                Some(change) if change <= instant => time = change - 1,
+                _ => return Some(instant),
             }
         }
+    }
+
+    /// The first instant after `time` that belongs to a matching local time.
+    fn next_time_of_day(&self, time: i64) -> Option<i64> {
+        let offset = self.zone.0.to_offset(Timestamp::from_second(time).ok()?);
+        let mut local = time + i64::from(offset.seconds());
+        // This repeats only within a repeated hour, whose local times have had their instants.
+        loop {
+            local = self.next_local(local)?;
+            let instant = self.zone.instant(local)?;
+            if instant > time {
+                return Some(instant);
+            }
+        }
+    }
+
+    /// The first matching local time after another. Both count seconds from the start of 1970.
+    fn next_local(&self, local: i64) -> Option<i64> {
+        let next = self.cron.after(UNIX_EPOCH + Duration::from_secs(u64::try_from(local).unwrap_or(0)))?;
+        next.duration_since(UNIX_EPOCH).ok()?.as_secs().try_into().ok()
     }
 }
 
@@ -152,6 +178,34 @@ mod tests {
         assert_eq!(daily("2026-10-24T00:00:00Z", 3), ["10-24T00:30", "10-25T00:30", "10-26T01:30"]);
         // It is 02:10 for the second time.
         assert_eq!(daily("2026-10-25T01:10:00Z", 1), ["10-26T01:30"]);
+    }
+
+    #[test]
+    fn a_periodic_schedule_keeps_its_period_when_the_clocks_change() {
+        let periods = [("0 * * * *", 60), ("@hourly", 60), ("15 * * * *", 60), ("*/10 * * * *", 10)];
+        for (expression, minutes) in periods {
+            for zone in ["Europe/Lisbon", "America/New_York", "America/Santiago"] {
+                let schedule = Schedule::parse(expression, Zone::parse(zone).unwrap()).unwrap();
+                // These zones change their clocks on those nights.
+                for day in ["03-07", "03-28", "04-04", "09-05", "10-24", "10-31"] {
+                    let from: Timestamp = format!("2026-{day}T22:00:00Z").parse().unwrap();
+                    let mut time = schedule.after(from.as_millisecond() as u64).unwrap();
+                    for _ in 0..12 * 60 / minutes {
+                        let next = schedule.after(time).unwrap();
+                        assert_eq!(next - time, minutes * 60_000, "{expression} in {zone} on {day}");
+                        time = next;
+                    }
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_wildcard_in_the_minute_alone_runs_in_both_repeated_hours() {
+        assert_eq!(
+            next("*/30 2 * * *", "Europe/Berlin", "2026-10-24T12:00:00Z", 5),
+            ["10-25T00:00", "10-25T00:30", "10-25T01:00", "10-25T01:30", "10-26T01:00"]
+        );
     }
 
     #[test]

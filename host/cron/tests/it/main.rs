@@ -10,7 +10,7 @@ fn schedules_have_the_occurrences_of_the_table() {
     let parse =
         |text: &Value, zone| Schedule::parse(text.as_str().unwrap(), Zone::parse(zone).unwrap()).unwrap();
     let time = |text: &Value| text.as_str().unwrap().parse::<Timestamp>().unwrap().as_millisecond() as u64;
-    for case in table["cases"].as_array().unwrap() {
+    for case in ["cases", "host-only"].into_iter().flat_map(|list| table[list].as_array().unwrap()) {
         let schedule = parse(&case["schedule"], case["timezone"].as_str().unwrap());
         let wanted = Vec::from_iter(case["next"].as_array().unwrap().iter().map(time));
         let found = std::iter::successors(schedule.after(time(&case["from"])), |time| schedule.after(*time));
