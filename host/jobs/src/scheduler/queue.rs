@@ -173,7 +173,7 @@ impl Queue {
     }
 
     /// Drops the occurrences that are not due, if they are of an earlier schedule or were chosen by a clock that was far ahead.
-    /// Adds one of the present schedule if none waits.
+    /// Adds the next one of the present schedule if none waits, or if this node's own is a later one.
     fn check_schedule(
         &mut self,
         name: &QueueName,
@@ -189,19 +189,23 @@ impl Queue {
         plan.has_come(self.check_at);
         let text = schedule.map(|schedule| schedule.text());
         let latest_ms = schedule.and_then(|it| it.after(plan.now.wall_ms.saturating_add(MAX_CLOCK_LEAD_MS)));
+        let next_ms = schedule.and_then(|it| it.after(plan.now.wall_ms));
         let mut has_next = false;
         for id in Vec::from_iter(self.index.occurrences().keys().copied()) {
             let Some(job) = self.index.get(id) else { continue };
             let is_current = job.schedule == text;
+            let is_own = lanes.iter().any(|(_, home)| *home == job.home);
             if (!is_current || latest_ms.is_some_and(|latest_ms| job.time_ms > latest_ms))
                 && job.time_ms > plan.now.wall_ms
-                && lanes.iter().any(|(_, home)| *home == job.home)
+                && is_own
                 && !self.index.is_busy(id)
             {
                 self.add(name, id, Task::Remove(job), plan);
             } else {
+                // A clock that was ahead has chosen such an occurrence. It stays, because that clock may be right.
+                let skips_next = is_own && next_ms.is_some_and(|next_ms| job.time_ms > next_ms);
                 // An overdue occurrence counts too. Otherwise occurrences would pile up in a paused queue.
-                has_next |= is_current;
+                has_next |= is_current && !skips_next;
             }
         }
         if text.is_some() && !has_next {

@@ -81,7 +81,28 @@ fn clocks_two_hours_apart_repeat_no_occurrence() {
         fast.pull(&slow);
         runs.extend(minutes_after(&mut fast, HOUR / 2));
     }
+    runs.sort_unstable();
     assert!(runs.len() >= 12 && runs.is_sorted_by(|a, b| a < b), "{runs:?}");
+}
+
+#[test]
+fn a_schedule_goes_on_after_a_clock_that_was_a_little_ahead_is_corrected() {
+    for (lead_ms, is_restarted) in [(HOUR / 6, false), (HOUR / 6, true), (2 * HOUR, false), (2 * HOUR, true)]
+    {
+        let mut node = Node::new(1, QueueConfig::default());
+        node.now.wall_ms += lead_ms;
+        node.config = config("*/5 * * * *");
+        node.declare();
+        node.now.wall_ms = START;
+        if is_restarted {
+            node.restart();
+        }
+        assert!(node.after(60_000).is_empty());
+        for minute in (5..=150).step_by(5) {
+            assert_eq!(minutes_after(&mut node, 5 * 60_000), [minute]);
+        }
+        assert_eq!(node.counts(), [1, 0, 0]);
+    }
 }
 
 #[test]

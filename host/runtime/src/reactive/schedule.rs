@@ -7,8 +7,11 @@ use std::time::{Duration, Instant, SystemTime};
 /// How often the wall clock is read while a cron timer waits: it may be set, and goes on while the machine sleeps.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// A wall clock that goes back by less than this repeats no timer; by more, it was wrong before. As in Vixie cron.
+/// A wall clock that goes back by less than this repeats no time of day; by more, it was wrong before. As in Vixie cron.
 const CORRECTION: Duration = Duration::from_secs(3 * 60 * 60);
+
+/// The same for a periodic expression, which would otherwise pause. A small step must not repeat the run that has just ended.
+const PERIODIC_CORRECTION: Duration = Duration::from_secs(60);
 
 /// A moment by both clocks.
 pub(super) type Now = (Instant, SystemTime);
@@ -87,8 +90,14 @@ impl Schedule {
 
     /// Of timers that are due, the one that has been for longest comes first, then the one that was set first.
     pub(super) fn next(&mut self, now @ (instant, wall): Now) -> Next {
-        if std::mem::replace(&mut self.wall, wall).duration_since(wall).is_ok_and(|back| back > CORRECTION) {
-            self.timers.iter_mut().for_each(|(timer, at)| *at = due(timer, now));
+        if let Ok(back) = std::mem::replace(&mut self.wall, wall).duration_since(wall) {
+            for (timer, at) in &mut self.timers {
+                let is_periodic = matches!(&timer.when, When::Cron(cron) if cron.is_periodic());
+                let limit = if is_periodic { PERIODIC_CORRECTION } else { CORRECTION };
+                if back > limit {
+                    *at = due(timer, now);
+                }
+            }
         }
         match self.earliest(now, LOOK) {
             Some((at, index)) if at <= instant => Next::Timer(index),
@@ -161,6 +170,18 @@ mod tests {
         };
         let times: Vec<u64> = [59, 60, 59, 60, 9_000, 9_001, 70, 120].into_iter().filter(goes_off).collect();
         assert_eq!(times, [60, 9_000, 120]);
+    }
+
+    #[tokio::test]
+    async fn a_corrected_clock_pauses_no_periodic_timer_and_repeats_no_time_of_day() {
+        let start = Instant::now();
+        let at = |minutes: u64| (start, SystemTime::UNIX_EPOCH + Duration::from_secs(60 * minutes));
+        for (expression, is_due) in [("*/5 * * * *", true), ("0 1 * * *", false)] {
+            let timers = [timer(When::Cron(Cron::parse(expression).unwrap()))];
+            let mut schedule = Schedule::new(&timers, at(178)).await;
+            assert_ne!(schedule.next(at(58)), Next::Timer(0));
+            assert_eq!(schedule.next(at(60)) == Next::Timer(0), is_due, "{expression}");
+        }
     }
 
     #[tokio::test]
