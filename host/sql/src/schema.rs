@@ -10,7 +10,7 @@ pub(crate) const INTERNAL: &str = "
     CREATE TABLE _misfits (number INTEGER, id BLOB, entry BLOB, count INTEGER, PRIMARY KEY (number, id, entry)) WITHOUT ROWID;";
 
 /// Raise this whenever the same rows would give another file. Existing files are then rebuilt.
-const LAYOUT_VERSION: u32 = 2;
+const LAYOUT_VERSION: u32 = 3;
 
 /// A text that differs whenever the files of two declarations would differ.
 pub(crate) fn declaration(tables: &[Table]) -> String {

@@ -7,6 +7,7 @@
 
 use std::ops::Range;
 
+use unicase::UniCase;
 use unicode_normalization::{
     UnicodeNormalization,
     char::{decompose_compatible, is_combining_mark},
@@ -99,15 +100,18 @@ fn class(c: char) -> Class {
     }
 }
 
-/// Appends a character in lower case and without accents. Ligatures and full-width letters become ordinary letters.
+/// Appends a character without its case and accents. Ligatures and full-width letters become ordinary letters.
 fn push_folded(token: &mut String, c: char) {
     if c.is_ascii() {
         return token.push(c.to_ascii_lowercase());
     }
     decompose_compatible(c, |part| {
-        for lower in part.to_lowercase() {
-            match lower {
-                'ς' => token.push('σ'),
+        // Lower case comes first, so that new letters follow the Unicode version that the file records.
+        let lower = part.to_lowercase().to_string();
+        for folded in UniCase::unicode(lower).to_folded_case().chars() {
+            match folded {
+                // Turkish writes its capital as I. Unicode folds the two together only for a text that is known to be Turkish.
+                'ı' => token.push('i'),
                 // Unicode does not decompose a letter with a stroke.
                 'đ' => token.push('d'),
                 'ħ' => token.push('h'),
@@ -115,10 +119,10 @@ fn push_folded(token: &mut String, c: char) {
                 'ø' => token.push('o'),
                 // In Cyrillic, these marks make separate letters, such as й and ї.
                 '\u{306}' | '\u{308}' if token.ends_with(|base| matches!(base, '\u{400}'..='\u{52f}')) => {
-                    token.push(lower)
+                    token.push(folded)
                 }
-                _ if is_accent(lower) => {}
-                _ => token.push(lower),
+                _ if is_accent(folded) => {}
+                _ => token.push(folded),
             }
         }
     });
@@ -132,4 +136,25 @@ fn is_accent(c: char) -> bool {
             '\u{300}'..='\u{6ff}' | '\u{1ab0}'..='\u{1aff}' | '\u{1dc0}'..='\u{1dff}'
             // Marks for symbols, and variation selectors
             | '\u{20d0}'..='\u{20ff}' | '\u{fe00}'..='\u{fe2f}' | '\u{e0100}'..='\u{e01ef}')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn folded(chars: impl IntoIterator<Item = char>) -> String {
+        let mut token = String::new();
+        for c in chars {
+            push_folded(&mut token, c);
+        }
+        token
+    }
+
+    #[test]
+    fn every_letter_folds_like_its_upper_and_lower_case() {
+        for c in ('\0'..=char::MAX).filter(|c| c.is_lowercase() || c.is_uppercase()) {
+            assert_eq!(folded(c.to_uppercase()), folded([c]), "{c:?}");
+            assert_eq!(folded(c.to_lowercase()), folded([c]), "{c:?}");
+        }
+    }
 }

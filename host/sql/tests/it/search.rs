@@ -31,6 +31,8 @@ fn a_search_finds_the_words_that_are_there_and_no_others() {
         ("text", r"C:\new\table", r#"new|"C:\new""#, "ew|able"),
         ("text", "Tiếng Việt, Đà Nẵng, Łódź", "viet|VIỆT|Vie\u{323}\u{302}t|da + nang|lodz", "vie"),
         ("text", "Οδός мой Ёж שָׁלוֹם", "ΟΔΟΣ|МОЙ|мои\u{306}|ёж|שלום", "мои"),
+        ("text", "Diyarbakır Isparta Işık İzmir", "DİYARBAKIR|ısparta|ışık|IŞIK|izmir", "ışın"),
+        ("text", "Straße GROẞ FLUSS", "STRASSE|strasse|Straß*|groß|gross|Fluß", "strase"),
         ("text", "हिन्दी भाषा", "हिन्दी|हिन्*", "हिन्दू"),
         ("text", "我在北京喝乌龙茶，用iPhone15拍照", "北京|茶|乌龙茶|iphone15|用iph*", "京北|龙井"),
         ("text", "京都でほうじ茶とｺｰﾋｰとﾊﾟﾝ ＡＢＣ", "京都|ほうじ茶|コーヒー|パン|abc", "東京|ほうし|ハン"),
