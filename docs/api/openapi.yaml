@@ -4206,7 +4206,7 @@ components:
         misfits:
           type: integer
           format: int64
-          description: The number of values that are NULL because they do not fit their column's type.
+          description: The number of values that do not fit their column's type.
           minimum: 0
         rebuild:
           oneOf:

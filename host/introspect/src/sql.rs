@@ -45,7 +45,7 @@ pub struct TablesFacts {
     pub rebuild: Option<RebuildFacts>,
     /// How far the tables are behind the node's values, in milliseconds.
     pub lag_ms: u64,
-    /// The number of values that are NULL because they do not fit their column's type.
+    /// The number of values that do not fit their column's type.
     pub misfits: u64,
     /// The number of rebuilds since the tables were opened.
     pub rebuilds: u64,

@@ -48,9 +48,11 @@ impl<'a> Cells<'a> {
         match content {
             Content::Fields(fields) => {
                 for (column, field) in table.columns.iter().zip(fields) {
-                    let value =
-                        field.as_ref().map_or(Some(Value::Null), |bytes| from_field(column.ty, bytes));
-                    cells.push(&column.name, value);
+                    let Some(field) = field else {
+                        cells.values.push(Value::Null);
+                        continue;
+                    };
+                    cells.push(&column.name, from_field(column.ty, field), || misfit_field(column.ty, field));
                 }
             }
             Content::Object(_) if table.columns.is_empty() => {}
@@ -60,21 +62,26 @@ impl<'a> Cells<'a> {
                 cells.misfits.extend(table.columns.first().filter(|_| members.is_none()).map(|it| &*it.name));
                 let members = members.unwrap_or_default();
                 for column in &table.columns {
-                    let convert = |member: &&[u8]| from_member(column.ty, json::valid(member)?);
-                    cells.push(&column.name, members.get(&column.name).map_or(Some(Value::Null), convert));
+                    let member = members.get(&column.name).copied().unwrap_or(b"null");
+                    let value = json::valid(member).and_then(|json| from_member(column.ty, json));
+                    cells.push(&column.name, value, || misfit_member(column.ty, member));
                 }
             }
             Content::Element => {}
-            Content::Count(count) => cells.push("value", i64::try_from(*count).ok().map(Value::Integer)),
+            Content::Count(count) => {
+                let value = i64::try_from(*count).ok().map(Value::Integer);
+                cells.push("value", value, || Value::Real(*count as f64));
+            }
         }
         cells
     }
 
-    fn push(&mut self, column: &'a str, value: Option<Value>) {
+    /// Adds `value` if there is one, and otherwise counts and adds the misfit.
+    fn push(&mut self, column: &'a str, value: Option<Value>, misfit: impl FnOnce() -> Value) {
         if value.is_none() {
             self.misfits.push(column);
         }
-        self.values.push(value.unwrap_or(Value::Null));
+        self.values.push(value.unwrap_or_else(misfit));
     }
 }
 
@@ -105,6 +112,40 @@ fn from_member(ty: ColumnType, json: &str) -> Option<Value> {
         (ColumnType::Integer, _) => json::integer(json).map(Value::Integer),
         (ColumnType::Real, _) => json.parse().ok().filter(|number: &f64| number.is_finite()).map(Value::Real),
         (ColumnType::Json, _) => (!json::is_too_deep(json)).then(|| Value::Text(json::compact(json))),
+    }
+}
+
+/// The cell for a map's field that does not fit its column. See [`misfit_member`].
+fn misfit_field(ty: ColumnType, bytes: &[u8]) -> Value {
+    match ty {
+        ColumnType::Text => Value::Blob(bytes.to_vec()),
+        _ => misfit_member(ty, bytes),
+    }
+}
+
+/// The cell for a JSON member that does not fit its column.
+///
+/// The value keeps its own type, as in any SQLite table. SQLite then converts a text that is a number, if the column is numeric.
+/// A `json` column is the exception, because one invalid cell would make JSON functions fail for the whole table.
+fn misfit_member(ty: ColumnType, bytes: &[u8]) -> Value {
+    if ty == ColumnType::Json {
+        return Value::Null;
+    }
+    let Ok(text) = str::from_utf8(bytes) else { return Value::Blob(bytes.to_vec()) };
+    let json = json::valid(bytes);
+    match (ty, json.unwrap_or(text)) {
+        (ColumnType::Text, _) => Value::Text(text.to_owned()),
+        (ColumnType::Blob, _) => Value::Blob(bytes.to_vec()),
+        // SQLite has no NaN.
+        (_, "NaN") => Value::Null,
+        (_, "Infinity") => Value::Real(f64::INFINITY),
+        (_, "-Infinity") => Value::Real(f64::NEG_INFINITY),
+        (_, "true") => Value::Integer(1),
+        (_, "false") => Value::Integer(0),
+        _ => match json.and_then(|json| json.parse().ok()) {
+            Some(number) => Value::Real(number),
+            None => Value::Text(json.and_then(json::string).unwrap_or_else(|| text.to_owned())),
+        },
     }
 }
 

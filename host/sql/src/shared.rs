@@ -27,7 +27,7 @@ pub struct Status {
     pub rebuilds: u64,
     /// How long the tables have been behind the rows. Zero if they are current.
     pub lag: Duration,
-    /// How many of the current values do not fit their column, and are NULL.
+    /// How many of the current values do not fit their column's type.
     pub misfits: u64,
     /// The size of the database file and its write-ahead log.
     pub file_bytes: u64,

@@ -207,7 +207,7 @@ impl Writer {
         {
             tracing::warn!(
                 table = %table.name, %column, %key,
-                "a value does not fit its column and reads as NULL; correct the value or the column's type (only the first one of each column is logged)"
+                "a value does not have the type of its column; correct the value or the column's type (only the first one of each column is logged)"
             );
         }
         self.count_misfits(index, id, entry, old.is_some(), misfits.len())

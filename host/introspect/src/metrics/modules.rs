@@ -76,7 +76,7 @@ pub(super) fn tables(page: &mut Page, modules: &[ModuleFacts]) {
         .by("module", each(|tables| tables.rebuilds));
     page.gauge("numax_sql_rebuilding", "1 while the tables are rebuilt.")
         .by("module", each(|tables| tables.rebuild.is_some().into()));
-    page.gauge("numax_sql_misfits", "Values that are NULL because they do not fit their column's type.")
+    page.gauge("numax_sql_misfits", "Values that do not fit their column's type.")
         .by("module", each(|tables| tables.misfits));
     page.gauge("numax_sql_database_bytes", "Size of the tables' database.")
         .by("module", each(|tables| tables.bytes));

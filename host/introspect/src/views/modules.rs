@@ -41,7 +41,7 @@ impl ModuleFacts {
                 .extend(tables.failure.iter().map(|why| format!("{name} cannot update its tables: {why}")));
             problems.extend((tables.misfits > 0).then(|| {
                 let values = counted(tables.misfits, "value", "values");
-                format!("{name} has {values} of the wrong type in its tables; queries see NULL")
+                format!("{name} has {values} of the wrong type in its tables")
             }));
         }
         let prefix = format!("{name}: ");

@@ -79,7 +79,7 @@ impl Source {
     }
 }
 
-/// The type of a declared column. A value that does not fit is NULL.
+/// The type of a declared column. A value that does not fit keeps its own type, or is NULL in a `json` column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum ColumnType {
     /// UTF-8 text.

@@ -20,16 +20,20 @@ fn a_field_is_converted_to_its_columns_type_or_counted_as_a_misfit() {
         ("created", "-1.25E+2", "-125", 0),
         ("created", "1500e-2", "15", 0),
         ("created", "9007199254740993.0", "9007199254740993", 0),
-        ("created", "1.0000000000000000001", "null", 1),
-        ("created", "1e19", "null", 1),
-        ("created", "1e-1", "null", 1),
-        ("created", "1.5", "null", 1),
-        ("created", "+1", "null", 1),
-        ("created", "\"1\"", "null", 1),
-        ("created", "9223372036854775808", "null", 1),
+        ("created", "1.0000000000000000001", "1", 1),
+        ("created", "1e19", "1e19", 1),
+        ("created", "1e-1", "0.1", 1),
+        ("created", "12.50", "12.5", 1),
+        ("created", "+1", "1", 1),
+        ("created", "\"1\"", "1", 1),
+        ("created", "\"9007199254740993\"", "9007199254740993", 1),
+        ("created", "9223372036854775808", "9.223372036854776e18", 1),
+        ("created", "soon", "'soon'", 1),
+        ("score", "true", "1.0", 1),
+        ("score", ".5", "0.5", 1),
         ("score", "3", "3.0", 0),
         ("score", "0.21291890726713458", "0.21291890726713458", 0),
-        ("score", "1e999", "null", 1),
+        ("score", "1e999", "inf", 1),
         ("score", "NaN", "null", 1),
         ("tags", "{\"b\": 1, \"a\": 2}", "'{\"b\": 1, \"a\": 2}'", 0),
         ("tags", "12", "'12'", 0),
@@ -50,8 +54,17 @@ fn a_field_is_converted_to_its_columns_type_or_counted_as_a_misfit() {
     node.commit(|draft| draft.map_set(&key("article:a"), b"title", Bytes::from_static(&[0xff])));
     node.set("article:a", "undeclared", "x");
     node.set("articles", "title", "another key");
-    assert_eq!(node.select("SELECT id, title FROM articles"), "'a'|null");
+    assert_eq!(node.select("SELECT id, title FROM articles"), "'a'|[255]");
     assert_eq!(node.database.status().misfits, 1);
+}
+
+#[test]
+fn a_sum_includes_the_numbers_of_another_type() {
+    let node = Node::new();
+    node.set("article:a", "created", "10");
+    node.set("article:b", "created", "12.50");
+    node.set("article:c", "created", "\"0.25\"");
+    assert_eq!(node.select("SELECT sum(created), count(created) FROM articles"), "22.75|3");
 }
 
 #[test]
@@ -63,11 +76,11 @@ fn fields_and_registers_take_their_columns_from_a_json_object() {
             r#"'Aé'|2.0|'{"b":[1,"\\","\" x"],"a":null}'"#,
             0,
         ),
-        (r#"{"name": 5, "score": "2", "extra": "x"}"#, "null|null|'\"x\"'", 2),
+        (r#"{"name": 5, "score": "2", "extra": "x"}"#, "'5'|2.0|'\"x\"'", 2),
         (r#"{"name": null}"#, "null|null|null", 0),
         (r#"{"name": "NaN é", "score": 1, "other": [NaN, -Infinity]}"#, "'NaN é'|1.0|null", 0),
         (r#"{"name": "\\", "score": NaN, "extra": 1}"#, r"'\'|null|'1'", 1),
-        (r#"{"name": "a", "score": Infinity, "extra": [NaN]}"#, "'a'|null|null", 2),
+        (r#"{"name": "a", "score": Infinity, "extra": [NaN]}"#, "'a'|inf|null", 2),
         (
             r#"{"name": "\ud83d\ude00\ud83d\u0041\ude00", "\ud83d": 1, "score": 1}"#,
             "'😀\u{fffd}A\u{fffd}'|1.0|null",
@@ -98,7 +111,7 @@ fn sets_and_counters_have_fixed_columns() {
         draft.pn_counter_decrement(&key("votes:a"), 2)
     });
     assert_eq!(node.select("SELECT * FROM follows ORDER BY element"), "'ada'|'bob' 'ada'|[255]");
-    assert_eq!(node.select("SELECT * FROM views ORDER BY id"), "'a'|7 'huge'|null");
+    assert_eq!(node.select("SELECT * FROM views ORDER BY id"), "'a'|7 'huge'|1.8446744073709552e19");
     assert_eq!(node.select("SELECT * FROM votes"), "'a'|-2");
     assert_eq!(node.database.status().misfits, 1);
 }

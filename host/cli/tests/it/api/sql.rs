@@ -59,7 +59,8 @@ fn a_query_prints_a_table_json_or_a_plan_and_needs_only_the_read_token() {
 
     let table = sql(&site, "SELECT * FROM articles ORDER BY id", "--data d").expect(0, &[]).out;
     assert!(table.lines().all(|line| line.chars().count() <= 80), "{table}");
-    for text in [r"<img src=x>\x1b[2J\x0a\xe2\x80\xae", "1700000000000", "NULL", "…", "(3 rows in ", "--json"]
+    for text in
+        [r"<img src=x>\x1b[2J\x0a\xe2\x80\xae", "1700000000000", "yesterday", "…", "(3 rows in ", "--json"]
     {
         assert!(table.contains(text), "{text} is not in:\n{table}");
     }

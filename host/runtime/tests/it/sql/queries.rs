@@ -95,7 +95,7 @@ async fn a_module_cannot_name_the_tables_of_another() {
 }
 
 #[tokio::test]
-async fn a_value_of_the_wrong_type_is_null_and_counted() {
+async fn invalid_json_in_a_json_column_is_null_and_counted() {
     let node = Node::new();
     write_notes(&node, ["a"], "{not json").await;
     let server = serve(&node, module("sql-misfit", &NOTES.replace("text", "json"))).await;
