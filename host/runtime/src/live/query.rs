@@ -3,6 +3,7 @@
 use super::close::Close;
 use super::context::Context;
 use super::feed::MIN_INTERVAL;
+use super::rows::integer;
 use crate::session::live::MAX_QUERY_ROWS;
 use crate::session::{SessionError, fits};
 use crate::tables::{ModuleTables, Statement};
@@ -124,7 +125,10 @@ fn event(answer: &Answer) -> Result<String, SessionError> {
 fn cell(value: &Value) -> serde_json::Value {
     match value {
         Value::Null => json!(null),
-        Value::Integer(number) => json!(number),
+        Value::Integer(number) => integer(i128::from(*number)),
+        // JSON has no such numbers. JavaScript's `Number` reads these strings.
+        Value::Real(f64::INFINITY) => json!("Infinity"),
+        Value::Real(f64::NEG_INFINITY) => json!("-Infinity"),
         Value::Real(number) => json!(number),
         Value::Text(text) => json!(text),
         Value::Blob(bytes) => json!({ "base64": BASE64_STANDARD.encode(bytes) }),

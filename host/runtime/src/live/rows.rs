@@ -21,6 +21,14 @@ pub(crate) fn text(bytes: &[u8]) -> Value {
     str::from_utf8(bytes).map_or_else(|_| json!({ "base64": BASE64_STANDARD.encode(bytes) }), Value::from)
 }
 
+/// An integer as a JSON number, or as a string of digits if `JSON.parse` could round it.
+pub(super) fn integer(number: i128) -> Value {
+    match i64::try_from(number) {
+        Ok(small) if small.unsigned_abs() < 1 << f64::MANTISSA_DIGITS => small.into(),
+        _ => number.to_string().into(),
+    }
+}
+
 pub(super) fn has_fields(kind: Kind) -> bool {
     matches!(kind, Kind::Map | Kind::Set | Kind::List)
 }
@@ -45,8 +53,8 @@ fn read(draft: &mut Draft, (kind, key, field): &RowId) -> Result<Value, DraftErr
         row["field"] = text(field);
     }
     row["value"] = match kind {
-        Kind::Counter => draft.counter_value(key)?.into(),
-        Kind::PnCounter => draft.pn_counter_value(key)?.into(),
+        Kind::Counter => integer(draft.counter_value(key)?.into()),
+        Kind::PnCounter => integer(draft.pn_counter_value(key)?.into()),
         Kind::Register => optional(draft.register_get(key)?),
         Kind::Map => optional(draft.map_get(key, field)?),
         Kind::Set => draft.set_contains(key, field)?.then_some(true).into(),

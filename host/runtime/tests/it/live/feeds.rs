@@ -38,6 +38,21 @@ async fn a_feed_sends_rows_and_then_changes_without_an_instance() {
 }
 
 #[tokio::test]
+async fn a_counter_that_json_would_round_is_a_string() {
+    let node = Node::new();
+    let server = start(&node).await;
+    let mut feed = open(&server, "all", "").await.ready().await;
+    node.write(|draft| {
+        draft.counter_increment(&key("live:x"), u64::MAX).unwrap();
+        draft.pn_counter_decrement(&key("live:x"), (1 << 53) + 1).unwrap();
+    })
+    .await;
+    let event = feed.event().await;
+    assert_eq!(event["rows"][0]["value"], "18446744073709551615");
+    assert_eq!(event["rows"][1]["value"], "-9007199254740993");
+}
+
+#[tokio::test]
 async fn every_family_has_the_same_rows_as_changes_and_at_the_start() {
     let (node, name) = (Node::new(), key("live:x"));
     let server = start(&node).await;

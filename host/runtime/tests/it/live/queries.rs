@@ -60,6 +60,18 @@ async fn a_client_gets_the_result_and_then_each_different_one() {
 }
 
 #[tokio::test]
+async fn a_number_that_json_would_change_is_a_string() {
+    let node = Node::new();
+    let server = serve(&node, module("live-sql-numbers", NOTES)).await;
+    let numbers = "SELECT 9007199254740991 AS a, 9007199254740993 AS b, -9007199254740992 AS c, -1e999 AS d";
+    let mut client = open(&server, &path(&[numbers]), "").await;
+    let row = json!({
+        "a": 9_007_199_254_740_991_i64, "b": "9007199254740993", "c": "-9007199254740992", "d": "-Infinity",
+    });
+    assert_eq!(client.event().await, json!({ "query": 0, "result": [row] }));
+}
+
+#[tokio::test]
 async fn queries_are_numbered_and_keep_their_parameters_and_column_order() {
     let node = Node::new();
     let server = serve(&node, module("live-sql-values", NOTES)).await;
