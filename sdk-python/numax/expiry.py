@@ -22,7 +22,7 @@ class Expiring:
         return f"Expiring({self.key!r})"
 
     def get(self) -> Value | None:
-        """The value; None if there is none, or if it has expired on this node's clock."""
+        """The value; None if there is none, or if it has expired."""
         return value(call(_host.expiring.get, self.key))
 
     def set(self, value: Data, ttl: Duration) -> None:

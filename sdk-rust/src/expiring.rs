@@ -1,6 +1,6 @@
 //! Values and counters that disappear by themselves: sessions, tokens and rate limits.
 //!
-//! A read ignores what is past its deadline on this node's clock. The value and the counters of one key are independent.
+//! A read ignores what is past its deadline by the cluster's time. The value and the counters of one key are independent.
 //! A time to live and a window are between 1 ms and 3,650 days; any other duration is `Invalid`.
 //!
 //! ```

@@ -133,7 +133,7 @@ impl Cleaner {
     /// # Errors
     /// Rows cannot be read.
     pub fn step(&mut self, draft: &mut Draft, now_ms: u64, trust: Trust) -> Result<usize, DraftError> {
-        if trust == Trust::Wrong {
+        if trust == Trust::Disputed {
             return Ok(0);
         }
         if self.scan.is_none() && self.is_scan_due(now_ms) {

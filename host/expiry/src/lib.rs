@@ -15,6 +15,6 @@ mod schedule;
 
 pub use calls::{MAX_DURATION_MS, MAX_VALUE_BYTES, count, entry, get, increment, remove, replace, set};
 pub use cleaner::{Cleaner, FINISHED_JOBS, Family, GRACE_MS, RECEIPTS, WRITER, WRITER_DELAY_MS};
-pub use clock::Trust;
+pub use clock::{CLOCK_TOLERANCE_MS, ClusterTime, Trust};
 pub use open::{OpenIncrements, TurnIncrements};
 pub use row::{Entry, Row, Timed, Window};

@@ -1,7 +1,8 @@
 //! Asks linked peers for what only they know: their reports, their rows in a comparison, and whether they store the
 //! writes of a node that retires.
 //!
-//! Replication does not depend on any of this. Nothing is sent unless a link opens, somebody watches or retires a node, rows are known
+//! Replication does not depend on any of this. A node measures each linked peer's clock every ten minutes.
+//! Nothing else is sent unless a link opens, somebody watches or retires a node, rows are known
 //! to differ, an interrupted upload has left rows, or the disk is full.
 //!
 //! The node gives an [`Inspector`] plain handles ([`Sources`]). The cluster's task passes it the messages of peers, and sends those
@@ -12,6 +13,7 @@
 
 mod calls;
 mod catch_up;
+mod clocks;
 mod findings;
 mod former;
 mod known_nodes;
@@ -49,6 +51,7 @@ use tokio::sync::watch;
 
 pub use calls::Outgoing;
 use calls::{Calls, Request};
+use clocks::Clocks;
 use findings::Findings;
 pub use former::{Sighting, sightings};
 pub use known_nodes::{KnownNodes, nodes_known_to};
@@ -109,6 +112,7 @@ pub struct Inspector {
     comparing: watch::Sender<bool>,
     is_retiring: Arc<AtomicBool>,
     state: Mutex<State>,
+    clocks: Mutex<Clocks>,
 }
 
 #[derive(Default)]
@@ -286,11 +290,18 @@ impl Inspector {
 
     /// Fetches a report. It also shows quickly whether the peer understands these requests at all.
     async fn poll(&self, peer: NodeId) -> Result<(), String> {
-        let began = Instant::now();
-        let mut report: Report = self.calls.call(peer, Request::Report, REPORT_TIMEOUT).await?;
-        report.measure_clock(now_ms(), began.elapsed());
+        let report = self.fetch_report(peer, REPORT_TIMEOUT).await?;
         self.state.lock().reports.insert(peer, (Instant::now(), Arc::new(report)));
         Ok(())
+    }
+
+    /// Requests a report, and records the offset of the peer's clock.
+    async fn fetch_report(&self, peer: NodeId, timeout: Duration) -> Result<Report, String> {
+        let began = Instant::now();
+        let mut report: Report = self.calls.call(peer, Request::Report, timeout).await?;
+        report.measure_clock(now_ms(), began.elapsed());
+        self.clocks.lock().record(peer, report.clock_offset_ms);
+        Ok(report)
     }
 
     fn linked(&self) -> BTreeSet<NodeId> {
@@ -308,7 +319,9 @@ impl Inspector {
     pub fn new(node: Sources) -> (Arc<Self>, Outgoing) {
         let (calls, outgoing) = Calls::new();
         let (comparing, is_retiring) = (watch::Sender::new(false), retirement::write_barrier(&node.replica));
-        (Arc::new(Self { node, calls, comparing, is_retiring, state: Mutex::default() }), outgoing)
+        let inspector =
+            Self { node, calls, comparing, is_retiring, state: Mutex::default(), clocks: Mutex::default() };
+        (Arc::new(inspector), outgoing)
     }
 
     /// The nodes that this node has seen.
@@ -398,8 +411,9 @@ impl Inspector {
         }
     }
 
-    /// Called about once a second. Expires old state, and checks whether open findings have healed.
+    /// Called about once a second. Measures clocks, expires old state, and checks whether open findings have healed.
     pub fn tick(self: &Arc<Self>) {
+        self.measure_due_clocks();
         let mut state = self.state.lock();
         state.sessions.close(|_, _| false);
         state.reports.retain(|_, (received, _)| received.elapsed() < REPORT_TIMEOUT);

@@ -46,7 +46,9 @@ impl Inspector {
 
     /// Asks a newly linked peer for its members, because membership does not report those that stopped before this node came.
     /// Also tells the peer that this node is a server, if its lack of an address would make it look like a command.
+    /// It measures the peer's clock too.
     pub fn introduce(self: &Arc<Self>, peer: NodeId) {
+        self.measure_clock(&mut self.clocks.lock(), peer);
         let this = self.clone();
         numax_tasks::spawn(async move {
             if this.node.is_server && this.node.net.local_addr().is_none() {

@@ -1,4 +1,4 @@
-//! What a node tells a peer about itself while somebody watches that peer.
+//! What a node tells a peer about itself while somebody watches that peer, and when that peer measures its clock.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

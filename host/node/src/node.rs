@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use numax_config::{CopiesShort, CopyCount, NodeConfig, follow};
 use numax_crdt::{Dot, Key, NodeId};
+use numax_expiry::ClusterTime;
 use numax_inspector::{Inspector, KnownNodes, Names, Throughput};
 use numax_introspect::meters::ClusterMeters;
 use numax_jobs::JobName;
@@ -556,9 +557,12 @@ impl Backend for Node {
         Path::new(".").join(self.datastore()).ancestors().find_map(|path| Space::of(path).ok())
     }
 
-    async fn check_clock(&self) -> Result<(), String> {
-        // A receipt has a time to live. Its length does not matter here.
-        self.claims.check_clock(Some(1)).await
+    async fn cluster_time(&self) -> Result<ClusterTime, String> {
+        let replica = Backend::replica(self).await?;
+        Ok(match self.inspector() {
+            Some(inspector) => inspector.cluster_time().await,
+            None => ClusterTime::alone(replica.now_ms()),
+        })
     }
 
     fn tables_folder(&self) -> Option<std::path::PathBuf> {

@@ -2,6 +2,7 @@
 
 use crate::bus::{Bus, PeerView};
 use numax_crdt::{Dot, Key, NodeId};
+use numax_expiry::ClusterTime;
 use numax_jobs::JobName;
 use numax_os::files::Space;
 use numax_replica::Replica;
@@ -69,12 +70,12 @@ pub trait Backend: Send + Sync + 'static {
         tokio::time::sleep_until(deadline.into()).await;
     }
 
-    /// Checks that this node's clock may set and judge deadlines for the whole cluster.
+    /// The time by which this node sets and judges deadlines. It is virtual in a deterministic run.
     ///
     /// # Errors
-    /// Why it may not, in words for the guest's developer.
-    async fn check_clock(&self) -> Result<(), String> {
-        Ok(())
+    /// As for [`Backend::replica`].
+    async fn cluster_time(&self) -> Result<ClusterTime, String> {
+        Ok(ClusterTime::alone(self.replica().await?.now_ms()))
     }
 
     /// The first home of a new job that has a key. None is this node.

@@ -10694,7 +10694,7 @@ pub mod numax {
                 }
             }
         }
-        /// Values and counters that disappear by themselves. A read ignores what is past its deadline on this node's clock, and the nodes
+        /// Values and counters that disappear by themselves. A read ignores what is past its deadline by the cluster's time, and the nodes
         /// remove it later. The value and the counters of one key are independent. The module needs no `time` grant.
         ///
         /// A time to live and a window are between 1 ms and 3,650 days. Any other duration is `invalid`.
@@ -15426,7 +15426,7 @@ pub mod numax {
             /// Returns true for the first turn in the whole cluster that passes this key, and false for later ones. It locks the key like
             /// `lock`, but apart from those names. If it returns true, it writes a receipt in the open turn, so a rollback leaves none.
             ///
-            /// The receipt expires after `remember-ms`, between 1 ms and 3,650 days. `unavailable` also on a node whose clock is wrong.
+            /// The receipt expires after `remember-ms`, between 1 ms and 3,650 days.
             #[allow(async_fn_in_trait)]
             pub fn once(
                 key: &str,

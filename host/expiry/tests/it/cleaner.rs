@@ -1,8 +1,8 @@
 //! What the clean-up removes, and what it must leave.
 
 use numax_crdt::NodeId;
-use numax_expiry::Trust::{Confirmed, Unconfirmed, Wrong};
-use numax_expiry::{Cleaner, FINISHED_JOBS, Family, GRACE_MS, RECEIPTS, Trust, WRITER, WRITER_DELAY_MS};
+use numax_expiry::Trust::{Confirmed, Disputed, Unconfirmed};
+use numax_expiry::{Cleaner, FINISHED_JOBS, Family, GRACE_MS, RECEIPTS, WRITER, WRITER_DELAY_MS};
 
 use crate::node::{HOUR, Node, key};
 
@@ -83,16 +83,12 @@ fn a_value_that_lost_does_not_come_back() {
 
 #[test]
 fn a_clock_that_is_two_hours_ahead_removes_nothing() {
-    const SKEW: i64 = 2 * HOUR as i64;
-    let judge = |offsets: &[i64]| Trust::from_offsets(offsets, 60_000);
-    assert_eq!([judge(&[-SKEW, -SKEW]), judge(&[SKEW]), judge(&[0, SKEW, SKEW])], [Wrong; 3]);
-    assert_eq!([judge(&[0, SKEW]), judge(&[60_000]), judge(&[])], [Confirmed, Confirmed, Unconfirmed]);
     let (right, mut ahead) = (Node::new(1), Node::new(2));
     right.set("theirs", "v", HOUR);
     ahead.set("own", "v", HOUR);
     ahead.receive(&right);
     assert_eq!(ahead.at(2 * HOUR).get("theirs"), None);
-    ahead.clean(Wrong);
+    ahead.clean(Disputed);
     assert_eq!(ahead.rows(), 4);
     // Cut off from its peers, it cannot know, and still leaves their values.
     ahead.clean(Unconfirmed);

@@ -106,11 +106,11 @@ impl Node {
             if !self.cleaner.has_work(now) {
                 return visited;
             }
-            if trust == Trust::Wrong {
+            if trust == Trust::Disputed {
                 break;
             }
         }
-        assert_eq!(trust, Trust::Wrong, "the cleaner does not finish");
+        assert_eq!(trust, Trust::Disputed, "the cleaner does not finish");
         visited
     }
 

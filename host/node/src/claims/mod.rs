@@ -216,9 +216,11 @@ impl ClaimService {
         ttl_ms: Option<u64>,
     ) -> Result<Option<Dot>, String> {
         rows::check(&key, &owner, ttl_ms)?;
-        let unix_ms = self.datastore.open_for_module().await?.replica.now_ms();
-        let outcome = match self.check_clock(ttl_ms).await {
-            Ok(()) => self.call(|reply| Call::Claim(Request { key, owner, ttl_ms, unix_ms }, reply)).await,
+        let replica = self.datastore.open_for_module().await?.replica.clone();
+        let outcome = match self.claim_time(&replica, ttl_ms).await {
+            Ok(unix_ms) => {
+                self.call(|reply| Call::Claim(Request { key, owner, ttl_ms, unix_ms }, reply)).await
+            }
             Err(why) => Err(why),
         };
         let [won, taken, unavailable] = &self.results;

@@ -4,18 +4,19 @@ use super::Answer;
 use super::bindings::host::expiring::Host;
 use crate::session::{Session, SessionError};
 use numax_crdt::Kind;
+use numax_expiry::ClusterTime;
 use std::time::Duration;
 
 const KIND: Kind = Kind::EXPIRING;
 
-/// The datastore's clock, which is virtual in a deterministic run.
-async fn now_ms(session: &mut Session) -> Answer<u64> {
-    Ok(session.backend().replica().await.map_err(SessionError::Unavailable)?.now_ms())
+async fn time(session: &mut Session) -> Answer<ClusterTime> {
+    session.backend().cluster_time().await.map_err(SessionError::Unavailable)
 }
 
 impl Host for Session {
     async fn get(&mut self, key: String) -> Answer<Option<Vec<u8>>> {
-        let (key, now) = (self.readable(KIND, &key)?, now_ms(self).await?);
+        let key = self.readable(KIND, &key)?;
+        let now = time(self).await?.now_ms;
         let found = self.step(|draft| numax_expiry::get(draft, &key, now)).await?;
         if let Some(found) = &found {
             // No batch announces that a value has expired. The clock counts whole milliseconds.
@@ -27,24 +28,28 @@ impl Host for Session {
 
     async fn set(&mut self, key: String, value: Vec<u8>, ttl_ms: u64) -> Answer<()> {
         let (key, _held) = (self.writable(KIND, &key, value.len())?, self.hold_bytes(value.len())?);
-        let (value, now) = (bytes::Bytes::from(value), now_ms(self).await?);
-        self.step(|draft| numax_expiry::set(draft, &key, value.clone(), ttl_ms, now)).await
+        let value = bytes::Bytes::from(value);
+        let start = time(self).await?.start_of_ttl(ttl_ms).map_err(SessionError::Unavailable)?;
+        self.step(|draft| numax_expiry::set(draft, &key, value.clone(), ttl_ms, start)).await
     }
 
     async fn remove(&mut self, key: String) -> Answer<()> {
-        let (key, now) = (self.writable(KIND, &key, 0)?, now_ms(self).await?);
+        let key = self.writable(KIND, &key, 0)?;
+        let now = time(self).await?.now_ms;
         self.step_with_increments(|draft, turn| turn.remove(draft, &key, now)).await
     }
 
     async fn increment(&mut self, key: String, by: u64, window_ms: u64) -> Answer<u64> {
         // The call returns the total, so it also reads. A rate limit counts requests, and does not end live connections.
         self.authorise_read(KIND, &key)?;
-        let (key, now) = (self.writable(KIND, &key, size_of::<u64>())?, now_ms(self).await?);
+        let key = self.writable(KIND, &key, size_of::<u64>())?;
+        let now = time(self).await?.now_ms;
         self.step_with_increments(|draft, turn| turn.increment(draft, &key, by, window_ms, now)).await
     }
 
     async fn count(&mut self, key: String, window_ms: u64) -> Answer<u64> {
-        let (key, now) = (self.readable(KIND, &key)?, now_ms(self).await?);
+        let key = self.readable(KIND, &key)?;
+        let now = time(self).await?.now_ms;
         self.step_with_increments(|draft, turn| turn.increment(draft, &key, 0, window_ms, now)).await
     }
 }

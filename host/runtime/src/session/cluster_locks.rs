@@ -118,13 +118,16 @@ impl Session {
 
     /// Returns false if the key already has a receipt.
     async fn write_receipt(&mut self, key: &str, remember_ms: u64) -> Result<bool, SessionError> {
-        self.backend.check_clock().await.map_err(SessionError::Unavailable)?;
-        let (key, now) = (self.module_key(RECEIPTS, key)?, self.open().await?.replica.now_ms());
-        if self.step(|draft| draft.as_system(|draft| numax_expiry::get(draft, &key, now))).await?.is_some() {
+        // While the clocks are disputed, a receipt lasts its time on each of them. One that ended early would repeat a request.
+        let time = self.backend.cluster_time().await.map_err(SessionError::Unavailable)?;
+        let key = self.module_key(RECEIPTS, key)?;
+        let read = |draft: &mut Draft| numax_expiry::get(draft, &key, time.earliest_ms);
+        if self.step(|draft| draft.as_system(read)).await?.is_some() {
             return Ok(false);
         }
         self.authorise(Capability::Locks, "", Cost::Write(key.as_bytes().len()))?;
-        let write = |draft: &mut Draft| numax_expiry::set(draft, &key, Bytes::new(), remember_ms, now);
+        let write =
+            |draft: &mut Draft| numax_expiry::set(draft, &key, Bytes::new(), remember_ms, time.latest_ms);
         self.step(|draft| draft.as_system(write)).await.map(|()| true)
     }
 

@@ -23,7 +23,8 @@ pub struct State {
     pub released: Option<&'static str>,
     pub delays_confirmations: bool,
     pub fails_confirmations: bool,
-    pub has_wrong_clock: bool,
+    /// How far the clock of the only peer is ahead.
+    pub peer_clock_offset_ms: i64,
     /// The first home of every job with a key.
     pub job_home: Option<NodeId>,
     pub stored_jobs: u64,

@@ -6,6 +6,7 @@ use crate::held::{Held, Hold};
 use crate::{logs, wasi3};
 use bytes::Bytes;
 use numax_crdt::{Batch, Key, Kind, NodeId, Op, RowName, codec::Reader};
+use numax_expiry::ClusterTime;
 use numax_os::files::Space;
 use numax_policy::Policy;
 use numax_replica::{Applied, Core, CoreConfig, Draft, Replica, ReplicaConfig, Request};
@@ -132,9 +133,9 @@ impl Backend for TestBackend {
         cluster.lock(key, deadline).await.map(Some)
     }
 
-    async fn check_clock(&self) -> Result<(), String> {
-        let is_wrong = self.4.as_ref().is_some_and(|cluster| cluster.get(|state| state.has_wrong_clock));
-        if is_wrong { Err("the clock is wrong".to_owned()) } else { Ok(()) }
+    async fn cluster_time(&self) -> Result<ClusterTime, String> {
+        let offset_ms = self.4.as_ref().map_or(0, |cluster| cluster.get(|state| state.peer_clock_offset_ms));
+        Ok(ClusterTime::from_offsets(Backend::replica(self).await?.now_ms(), &[offset_ms], &[], 60_000))
     }
 
     fn job_home(&self, _job: &numax_jobs::JobName) -> Option<NodeId> {

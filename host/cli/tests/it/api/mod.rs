@@ -4,6 +4,7 @@ mod access;
 mod backups;
 mod checks;
 mod claims;
+mod clocks;
 mod copies;
 mod curl;
 #[cfg(feature = "dashboard")]

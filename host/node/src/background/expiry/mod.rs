@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use numax_crdt::{Kind, Range};
-use numax_expiry::{Cleaner, Family, Trust, WRITER};
+use numax_expiry::{Cleaner, ClusterTime, Family, WRITER};
 use numax_inspector::Inspector;
 use numax_replica::{Draft, Replica};
 use numax_tasks::spawn_blocking;
@@ -50,7 +50,7 @@ impl Expiry {
 }
 
 async fn run(replica: &Replica, inspector: Option<Arc<Inspector>>) {
-    let mut clock = ClockCheck::new(inspector, replica.now_ms());
+    let mut clock = ClockCheck::new(inspector);
     // A node without such rows does not pay for following every batch.
     while !has_rows(replica).await {
         sleep(TICK).await;
@@ -70,12 +70,11 @@ async fn run(replica: &Replica, inspector: Option<Arc<Inspector>>) {
                 continue;
             }
         }
-        let now_ms = replica.now_ms();
-        let trust = if cleaner.has_work(now_ms) { clock.trust(now_ms).await } else { Trust::Wrong };
-        if trust == Trust::Wrong {
+        let time = clock.time(replica).await.filter(|time| cleaner.has_work(time.now_ms));
+        let Some(ClusterTime { now_ms, trust, .. }) = time else {
             next = Instant::now() + TICK;
             continue;
-        }
+        };
         let mut draft = draft(replica);
         let step =
             spawn_blocking(move || (cleaner.step(&mut draft, now_ms, trust).map(|_| draft.take()), cleaner));

@@ -52,22 +52,34 @@ async fn a_receipt_expires() {
 }
 
 #[tokio::test]
-async fn bad_arguments_and_a_wrong_clock_leave_no_lock_and_no_receipt() {
+async fn a_receipt_lasts_its_time_on_both_of_two_clocks_that_differ() {
+    const HOUR: i64 = 3_600_000;
+    let (node, cluster) = Node::clustered();
+    let server = server(&node, "once-disputed").await;
+    cluster.set(|state| state.peer_clock_offset_ms = HOUR);
+    assert_eq!(run(&server, "once=ahead,1").await, "true");
+    cluster.set(|state| state.peer_clock_offset_ms = 0);
+    assert_eq!(run(&server, "once=ahead").await, "false");
+    cluster.set(|state| state.peer_clock_offset_ms = -HOUR);
+    assert_eq!(run(&server, "once=behind,1").await, "true");
+    assert_eq!(run(&server, "once=behind").await, "false");
+}
+
+#[tokio::test]
+async fn bad_arguments_leave_no_lock_and_no_receipt() {
     let (mut node, cluster) = Node::clustered();
     let server = server(&node, "once-refused").await;
-    cluster.set(|state| state.has_wrong_clock = true);
     let long = format!("once={}", "k".repeat(1025));
     for (step, words) in [
         ("once=", "invalid: the key of `once` is empty"),
         (&long, "1024"),
         ("once=k,0", "from 1 ms to"),
         ("once=k,18446744073709551615", "3,650 days"),
-        ("once=k", "unavailable: the clock is wrong"),
     ] {
         // The sleep would stop a guest that holds a lock.
         let said = run(&server, &format!("{step};sleep")).await;
         assert!(said.contains(words), "{said}");
     }
-    assert_eq!(cluster.take(), ["share __nx/once/k", "drop __nx/once/k"]);
+    assert!(cluster.take().is_empty());
     assert!(node.pending().await.is_empty());
 }
