@@ -41,7 +41,6 @@ mod upgrade;
 mod workload;
 
 use clap::{Parser, Subcommand};
-use numax_harness as cluster;
 use std::process::ExitCode;
 
 /// Everything that a contributor runs.

@@ -1,7 +1,7 @@
 //! A node as a process, which a test starts, queries, kills and starts again.
 
 use crate::http::{self, Reply};
-use crate::{Process, log_tail, reserve_address, wait_for, wait_until, wrapped_node_command};
+use crate::{AGREE, Process, log_tail, reserve_address, wait_for, wait_until, wrapped_node_command};
 use anyhow::{Context, Result, ensure};
 use std::ffi::OsString;
 use std::fs::File;
@@ -156,6 +156,14 @@ impl Node {
             process.0.wait()?;
         }
         Ok(())
+    }
+
+    /// Shuts it down with SIGTERM, and returns how it ended.
+    pub fn stop(&mut self) -> Result<ExitStatus> {
+        self.terminate()?;
+        let status = self.wait(AGREE)?;
+        self.process = None;
+        Ok(status)
     }
 
     /// SIGTERM.

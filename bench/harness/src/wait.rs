@@ -13,10 +13,11 @@ pub const PATIENCE: Duration = Duration::from_secs(300);
 
 /// The time to sleep between attempts.
 ///
-/// It is a twentieth of the wait so far, so that a measured wait is about that exact. An expensive attempt gets a longer pause,
-/// which leaves the processor to the nodes.
+/// It is at most a twentieth of the wait so far, so that a measured wait is about that exact. A cheap condition is polled at
+/// least every 10 ms. An expensive one gets a longer pause, which leaves the processor to the nodes.
 pub(crate) fn pause(waited: Duration, attempt: Duration) -> Duration {
-    let by_wait = (waited / 20).clamp(Duration::from_millis(1), Duration::from_millis(100));
+    let longest = (attempt * 10).clamp(Duration::from_millis(10), Duration::from_millis(100));
+    let by_wait = (waited / 20).clamp(Duration::from_millis(1), longest);
     by_wait.max(attempt / 2).min(Duration::from_secs(2))
 }
 

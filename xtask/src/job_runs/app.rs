@@ -101,15 +101,9 @@ pub fn check_no_rows(listing: &str, counters: &Counters) -> Result<()> {
 /// Shuts a node down gracefully, if it runs.
 pub fn stop(node: &mut Node) -> Result<()> {
     if node.pid().is_ok() {
-        node.terminate()?;
-        ensure!(node.wait(AGREE)?.success(), "{} did not shut down:\n{}", node.name, node.tail());
+        ensure!(node.stop()?.success(), "{} did not shut down:\n{}", node.name, node.tail());
     }
-    node.kill()
-}
-
-/// Runs a command on a node, and returns its output.
-pub fn numax(node: &Node, arguments: &[&str]) -> Result<String> {
-    node.command(arguments)
+    Ok(())
 }
 
 fn counters(node: &Node) -> Result<Counters> {

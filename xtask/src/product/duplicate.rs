@@ -5,7 +5,6 @@ use anyhow::{Context, Result, ensure};
 use numax_harness::{Node, State, agree};
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
 /// Original and copy go on from one state and both take writes. Nothing that either acknowledged is lost or counted
 /// twice, and a third node's operator hears that two run with one key.
@@ -18,8 +17,7 @@ pub fn datastore(bench: &Bench) -> Result<()> {
     third.launch()?;
     original.launch()?;
     original.visit(1)?;
-    original.terminate()?;
-    original.wait(Duration::from_secs(20))?;
+    original.stop()?;
     copy(&original.data, &copied.data).context("copying the datastore")?;
 
     for node in [&mut original, &mut copied] {

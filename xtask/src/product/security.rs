@@ -5,7 +5,6 @@ use super::convergence::rust_mesh;
 use anyhow::{Result, ensure};
 use numax_harness::{AGREE, Node, State, agree};
 use std::net::UdpSocket;
-use std::time::Duration;
 
 /// A node with a certificate of another authority dials a cluster: it is refused on both sides, and the cluster goes on.
 pub fn other_cluster(bench: &Bench) -> Result<()> {
@@ -15,8 +14,7 @@ pub fn other_cluster(bench: &Bench) -> Result<()> {
     // It writes before it has a peer, because an empty node would wait for that peer.
     foreign.launch()?;
     foreign.visit(40)?;
-    foreign.terminate()?;
-    foreign.wait(Duration::from_secs(20))?;
+    foreign.stop()?;
     foreign.join(&[nodes[0].cluster]);
     foreign.launch()?;
     nodes[0].visit(2)?;

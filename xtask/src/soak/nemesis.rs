@@ -104,8 +104,7 @@ impl Victim {
 
     /// Ends it in order.
     pub fn stop(&mut self) -> Result<()> {
-        self.node.terminate()?;
-        self.node.wait(AGREE).map(drop)
+        self.node.stop().map(drop)
     }
 
     /// Forward by up to an hour or back by up to three minutes: certificates that were made today must still be valid.

@@ -1,11 +1,10 @@
 //! Expiring values, claims and files in a cluster of two versions.
 
-use crate::cluster::{AGREE, Node, State, agree};
-use crate::shell;
 use anyhow::{Result, ensure};
+use numax_harness::{AGREE, Node, State, agree, retry};
 use serde_json::json;
 use std::path::Path;
-use std::time::{Instant, SystemTime};
+use std::time::SystemTime;
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -21,8 +20,7 @@ pub fn run([old, new]: [&Path; 2], guest: &Path, home: &Path) -> Result<()> {
         if program == new {
             node.flag("--voter", "source");
         }
-        node.start()?;
-        node.ready().map(|()| node)
+        node.launch().map(|()| node)
     };
     // Delivery is causal, so a node that has a visit has all that was written before it.
     let mut wanted = State { visits: 0, languages: vec!["rust".into()] };
@@ -38,47 +36,43 @@ pub fn run([old, new]: [&Path; 2], guest: &Path, home: &Path) -> Result<()> {
     pass(&source, &first)?;
     pass(&first, &source)?;
     let early = export(&source)?;
-    stop(&mut source)?;
+    source.stop()?;
     // After a restore no running node has the data in its log, so late nodes need a state transfer.
-    stop(&mut first)?;
-    numax(&first, &["snapshot", "create"])?;
-    numax(&first, &["snapshot", "restore", "latest"])?;
-    first.start()?;
-    first.ready()?;
+    first.stop()?;
+    first.command(&["snapshot", "create"])?;
+    first.command(&["snapshot", "restore", "latest"])?;
+    first.launch()?;
 
     let mut second = start(old, "late-relay", Some(&first))?;
     pass(&first, &second)?;
-    stop(&mut first)?;
+    first.stop()?;
     let mut target = start(new, "target", Some(&second))?;
     wait_for(&target, &early)?;
     ensure!(target.log().contains("starting a state transfer"), "no state transfer:\n{}", target.tail());
-    stop(&mut target)?;
+    target.stop()?;
 
     // Writes and removals, while the target is down. The source is down when it returns.
     first.start()?;
-    source.start()?;
-    source.ready()?;
+    source.launch()?;
     write(&source, "late")?;
     for family in ["expiring", "blobs"] {
-        numax(&source, &["remove", "early", "--family", family])?;
+        source.command(&["remove", "early", "--family", family])?;
     }
     first.ready()?;
     pass(&source, &second)?;
     pass(&second, &first)?;
     let late = export(&source)?;
-    stop(&mut source)?;
-    target.start()?;
-    target.ready()?;
+    source.stop()?;
+    target.launch()?;
     wait_for(&target, &late)?;
     for node in [&mut target, &mut second, &mut first] {
         ensure!(!node.log().contains("malformed"), "{} refused a batch:\n{}", node.name, node.tail());
-        stop(node)?;
+        node.stop()?;
     }
     // Each alone, so that it shows what it has stored itself.
     for mut node in [first, second] {
         node.numax = new.into();
-        node.start()?;
-        node.ready()?;
+        node.launch()?;
         wait_for(&node, &late)?;
         node.kill()?;
     }
@@ -101,14 +95,14 @@ fn write(node: &Node, key: &str) -> Result<()> {
         values.map(|(family, value)| json!({ "family": family, "key": key, "value": value }).to_string());
     let file = node.data.with_file_name("import.jsonl");
     std::fs::write(&file, lines.join("\n"))?;
-    numax(node, &["import", &file.to_string_lossy()]).map(drop)
+    node.command(&["import", &file.to_string_lossy()]).map(drop)
 }
 
 /// The lines of the three families. None of them may be missing.
 fn export(node: &Node) -> Result<String> {
     let mut all = String::new();
     for family in ["expiring", "claims", "blobs"] {
-        let lines = numax(node, &["export", "--family", family])?;
+        let lines = node.command(&["export", "--family", family])?;
         ensure!(!lines.trim().is_empty(), "{} has no {family}:\n{}", node.name, node.tail());
         all += &lines;
     }
@@ -116,23 +110,10 @@ fn export(node: &Node) -> Result<String> {
 }
 
 fn wait_for(node: &Node, wanted: &str) -> Result<()> {
-    let start = Instant::now();
-    loop {
-        let found = export(node).unwrap_or_else(|error| error.to_string());
-        if found == wanted {
-            return Ok(());
-        }
-        ensure!(start.elapsed() < AGREE, "{} still exports {found:.500}:\n{}", node.name, node.tail());
-        std::thread::sleep(std::time::Duration::from_millis(200));
-    }
-}
-
-fn numax(node: &Node, arguments: &[&str]) -> Result<String> {
-    shell::output(shell::program(&node.numax).args(arguments).arg("--data").arg(&node.data))
-}
-
-fn stop(node: &mut Node) -> Result<()> {
-    node.terminate()?;
-    node.wait(AGREE)?;
-    node.kill()
+    let check = || {
+        let found = export(node)?;
+        ensure!(found == wanted, "it still exports {found:.500}");
+        Ok(())
+    };
+    retry(AGREE, check).map_err(|error| node.explain(&error))
 }

@@ -1,11 +1,10 @@
 //! Claims while three voters are upgraded one by one, and then rolled back.
 
-use crate::cluster::{AGREE, Node};
 use crate::shell;
 use anyhow::{Result, ensure};
+use numax_harness::{AGREE, Node};
 use serde_json::json;
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 const VOTERS: [&str; 3] = ["voter-a", "voter-b", "voter-c"];
 
@@ -16,19 +15,16 @@ pub fn run([old, new]: [&Path; 2], guest: &Path, home: &Path) -> Result<()> {
         let mut node = Node::new(old, home, name, guest)?;
         node.join(&Vec::from_iter(nodes.iter().map(|peer| peer.cluster)));
         VOTERS.iter().for_each(|voter| node.flag("--voter", voter));
-        node.start()?;
-        node.ready()?;
+        node.launch()?;
         nodes.push(node);
     }
     let mut won = Vec::new();
     claim_on_each(&nodes, &mut won)?;
     for program in [new, new, new, old, old, old] {
         let mut node = nodes.remove(0);
-        node.terminate()?;
-        node.wait(AGREE)?;
+        node.stop()?;
         node.numax = program.into();
-        node.start()?;
-        node.ready()?;
+        node.launch()?;
         nodes.push(node);
         claim_on_each(&nodes, &mut won)?;
     }
@@ -39,8 +35,8 @@ pub fn run([old, new]: [&Path; 2], guest: &Path, home: &Path) -> Result<()> {
 fn claim_on_each(nodes: &[Node], won: &mut Vec<String>) -> Result<()> {
     for (node, other) in nodes.iter().zip(nodes.iter().cycle().skip(1)) {
         let key = format!("key-{:02}", won.len());
-        until(node, &format!("win {key}"), || Ok(claim(node, &key, "ada")?.0))?;
-        until(other, &format!("refuse {key}"), || {
+        node.until(&format!("it wins {key}"), AGREE, || Ok(claim(node, &key, "ada")?.0))?;
+        other.until(&format!("it refuses {key}"), AGREE, || {
             let (has_won, text) = claim(other, &key, "bob")?;
             ensure!(!has_won, "{key} has two owners");
             Ok(text.contains("another owner"))
@@ -48,9 +44,8 @@ fn claim_on_each(nodes: &[Node], won: &mut Vec<String>) -> Result<()> {
         won.push(key);
     }
     nodes.iter().try_for_each(|node| {
-        until(node, "export all claims", || {
-            let arguments = ["export", "--family", "claims", "--data"];
-            let lines = shell::output(shell::program(&node.numax).args(arguments).arg(&node.data))?;
+        node.until("it exports all claims", AGREE, || {
+            let lines = node.command(&["export", "--family", "claims"])?;
             Ok(won.iter().all(|key| lines.lines().any(|line| line.contains(key) && line.contains("\"ada\""))))
         })
     })
@@ -69,13 +64,4 @@ fn claim(node: &Node, key: &str, owner: &str) -> Result<(bool, String)> {
         output.status.success(),
         String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
     ))
-}
-
-pub(super) fn until(node: &Node, what: &str, mut is_done: impl FnMut() -> Result<bool>) -> Result<()> {
-    let start = Instant::now();
-    while !is_done()? {
-        ensure!(start.elapsed() < AGREE, "{} does not {what}:\n{}", node.name, node.tail());
-        std::thread::sleep(Duration::from_millis(200));
-    }
-    Ok(())
 }

@@ -1,11 +1,10 @@
 //! Rich documents in a cluster of two versions.
 
-use crate::cluster::{AGREE, Node};
 use crate::setup;
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
+use numax_harness::{AGREE, Node};
 use serde_json::{Value, json};
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 /// A Yjs update that sets `done` to true in the map `meta`.
 const MAP_UPDATE: &str = "\x01\x01\x07\0\x28\x01\x04meta\x04done\x01\x78\0";
@@ -22,8 +21,7 @@ pub fn run([old, new]: [&Path; 2], home: &Path) -> Result<()> {
         node.join(&Vec::from_iter(peer.map(|peer| peer.cluster)));
         // Less than is written, so that late nodes need a state transfer.
         node.flag("--op-log-budget", "256KiB");
-        node.start()?;
-        node.ready().map(|()| node)
+        node.launch().map(|()| node)
     };
     let mut first = start(old, "old", None)?;
     post(&first, "/text", "plain")?;
@@ -58,8 +56,7 @@ pub fn run([old, new]: [&Path; 2], home: &Path) -> Result<()> {
         for program in [new, old, new] {
             node.kill()?;
             node.numax = program.into();
-            node.start()?;
-            node.ready()?;
+            node.launch()?;
         }
         wait_for(&node, "", &wanted)?;
         node.kill()?;
@@ -70,10 +67,8 @@ pub fn run([old, new]: [&Path; 2], home: &Path) -> Result<()> {
 
 /// A clean shutdown trims the log.
 fn restart(node: &mut Node) -> Result<()> {
-    node.terminate()?;
-    node.wait(AGREE)?;
-    node.start()?;
-    node.ready()
+    node.stop()?;
+    node.launch()
 }
 
 fn post(node: &Node, path: &str, body: &str) -> Result<()> {
@@ -91,13 +86,10 @@ fn wait_for(node: &Node, pointer: &str, wanted: &Value) -> Result<()> {
 }
 
 fn wait(node: &Node, path: &str, is_done: impl Fn(&Value) -> bool) -> Result<()> {
-    let start = Instant::now();
-    loop {
-        let body = node.ask("GET", path)?.body;
-        if serde_json::from_str(&body).is_ok_and(|document| is_done(&document)) {
-            return Ok(());
-        }
-        ensure!(start.elapsed() < AGREE, "{} still shows {body:.200}:\n{}", node.name, node.tail());
-        std::thread::sleep(Duration::from_millis(100));
-    }
+    let mut body = String::new();
+    let waited = node.until("it shows the document", AGREE, || {
+        body = node.ask("GET", path)?.body;
+        Ok(serde_json::from_str(&body).is_ok_and(|document| is_done(&document)))
+    });
+    waited.with_context(|| format!("the last response was {body:.200}"))
 }

@@ -1,10 +1,10 @@
 //! Jobs in a cluster of two versions, and across a rollback.
 
-use crate::cluster::Node;
 use crate::job_runs::app::{self, App};
 use crate::job_runs::tally;
 use crate::setup;
 use anyhow::Result;
+use numax_harness::Node;
 use std::path::Path;
 
 /// The jobs of one request.
@@ -37,14 +37,12 @@ pub fn run([old, new]: [&Path; 2], home: &Path) -> Result<()> {
 fn start(program: &Path, home: &Path, name: &str, module: &Path, peers: &[Node]) -> Result<Node> {
     let mut node = Node::new(program, home, name, module)?;
     node.join(&Vec::from_iter(peers.iter().map(|peer| peer.cluster)));
-    node.start()?;
-    node.ready()?;
+    node.launch()?;
     Ok(node)
 }
 
 fn restart(node: &mut Node, program: &Path) -> Result<()> {
     app::stop(node)?;
     node.numax = program.into();
-    node.start()?;
-    node.ready()
+    node.launch()
 }

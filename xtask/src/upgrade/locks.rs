@@ -1,9 +1,9 @@
 //! Cluster locks while three voters are upgraded one by one and rolled back, each with a hold in its datastore.
 
-use super::claims::until;
-use crate::cluster::{AGREE, Node};
-use crate::{setup, shell};
+use crate::job_runs::app;
+use crate::setup;
 use anyhow::{Context, Result, ensure};
+use numax_harness::{AGREE, Node};
 use serde_json::Value;
 use std::io::Write;
 use std::net::TcpStream;
@@ -37,8 +37,7 @@ fn start_voters(program: &Path, module: &Path, home: &Path) -> Result<Vec<Node>>
         let mut node = Node::new(program, home, name, module)?;
         node.join(&Vec::from_iter(nodes.iter().map(|peer| peer.cluster)));
         VOTERS.iter().for_each(|voter| node.flag("--voter", voter));
-        node.start()?;
-        node.ready()?;
+        node.launch()?;
         nodes.push(node);
     }
     Ok(nodes)
@@ -48,7 +47,7 @@ fn kill_while_holding(nodes: &mut [Node], holder: usize) -> Result<()> {
     let mut client = TcpStream::connect(nodes[holder].http)?;
     client.write_all(b"GET /hold/seats HTTP/1.1\r\nhost: upgrade\r\n\r\n")?;
     // The last increment's hold may still be listed at first.
-    nodes.iter().try_for_each(|node| until(node, "list the hold", || has_lasting_hold(node)))?;
+    nodes.iter().try_for_each(|node| node.until("it lists the hold", AGREE, || has_lasting_hold(node)))?;
     nodes[holder].kill()
 }
 
@@ -72,7 +71,7 @@ fn count_on_each(nodes: &[Node], mut count: u64) -> Result<u64> {
 /// Repeats a request while it gets 503.
 fn call(node: &Node, path: &str) -> Result<String> {
     let mut body = String::new();
-    until(node, &format!("serve {path}"), || {
+    node.until(&format!("it serves {path}"), AGREE, || {
         let answer = node.ask("GET", path)?;
         ensure!(matches!(answer.status, 200 | 503), "{path} on {} got {answer:?}", node.name);
         body = answer.body;
@@ -83,7 +82,7 @@ fn call(node: &Node, path: &str) -> Result<String> {
 }
 
 fn holds(node: &Node) -> Result<Vec<Value>> {
-    Ok(serde_json::from_str(&numax(node, &["locks", "--json"])?)?)
+    Ok(serde_json::from_value(node.json(&["locks"])?)?)
 }
 
 fn has_lasting_hold(node: &Node) -> Result<bool> {
@@ -92,16 +91,8 @@ fn has_lasting_hold(node: &Node) -> Result<bool> {
     Ok(!first.is_empty() && first == holds(node)?)
 }
 
-fn numax(node: &Node, arguments: &[&str]) -> Result<String> {
-    shell::output(shell::program(&node.numax).args(arguments).arg("--data").arg(&node.data))
-}
-
 fn restart(node: &mut Node, program: &Path) -> Result<()> {
-    if node.pid().is_ok() {
-        node.terminate()?;
-        ensure!(node.wait(AGREE)?.success(), "{} did not shut down:\n{}", node.name, node.tail());
-    }
+    app::stop(node)?;
     node.numax = program.into();
-    node.start()?;
-    node.ready()
+    node.launch()
 }

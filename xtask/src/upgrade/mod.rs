@@ -7,9 +7,9 @@ mod history;
 mod jobs;
 mod locks;
 
-use crate::cluster::{AGREE, Node, State, agree};
 use crate::{lan, setup, shell};
 use anyhow::{Context, Result, anyhow, ensure};
+use numax_harness::{AGREE, Node, State, agree};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -74,8 +74,7 @@ pub fn in_turn([old, new]: [&Path; 2], guest: &Path, home: &Path) -> Result<()> 
             node.terminate()?;
             ensure!(node.wait(AGREE)?.success(), "{} did not end in order:\n{}", node.name, node.tail());
             node.numax = program.into();
-            node.start()?;
-            node.ready()
+            node.launch()
         })?;
         let step = format!("{} runs {}", node.name, program.display());
         nodes.push(node);
