@@ -7,11 +7,11 @@ use std::fmt::Display;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// Like [`crate::retry`].
-pub async fn retry<T, E: Display>(
-    timeout: Duration,
-    mut attempt: impl AsyncFnMut() -> Result<T, E>,
-) -> Result<T> {
+/// Like [`crate::retry`]. With `AsyncFnMut` as the bound, the compiler could not prove that the future is `Send`.
+pub async fn retry<T, E: Display, F>(timeout: Duration, mut attempt: impl FnMut() -> F) -> Result<T>
+where
+    F: Future<Output = Result<T, E>>,
+{
     let start = Instant::now();
     loop {
         let began = Instant::now();
@@ -34,8 +34,8 @@ pub async fn until(what: &str, mut holds: impl FnMut() -> bool) {
 }
 
 /// Like [`until`], for a condition that is asynchronous itself.
-pub async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let waited = retry(PATIENCE, async || holds().await.then_some(()).ok_or(what)).await;
+pub async fn eventually(what: &str, holds: impl AsyncFn() -> bool) {
+    let waited = retry(PATIENCE, || async { holds().await.then_some(()).ok_or(what) }).await;
     assert!(waited.is_ok(), "timed out waiting until {what}");
 }
 

@@ -39,7 +39,7 @@ impl Side {
         command.arg(wasm).args(["--data", "n0", "--durability", durability]).env("NX_API_TOKEN", TOKEN);
         command.args(["--http", &address.to_string(), "--api-listen", &api.to_string()]);
         let server = Server::start(&mut command, address, Some(&home.path().join("log")))?;
-        retry(PATIENCE, async || call_api(api, Method::GET, "ready").await).await?;
+        retry(PATIENCE, || call_api(api, Method::GET, "ready")).await?;
         let side = Self { server, kind: Kind::Numax { api }, _home: home };
         side.pause().await?;
         Ok(side)

@@ -1,10 +1,11 @@
 //! Writing, reading, replacing and removing.
 
 use numax_blobs::{CHUNK_SIZE, MAX_FILE, Sweep, Upload, find_leftovers, read, remove_file};
+use numax_harness::nonblocking::until;
 use numax_replica::DraftError;
 use numax_store::FaultPlan;
 
-use crate::node::{Node, content, eventually, key};
+use crate::node::{Node, content, key};
 
 #[tokio::test]
 async fn files_of_any_length_come_back_and_leave_nothing_when_removed() {
@@ -54,7 +55,7 @@ async fn an_upload_that_is_dropped_or_rolled_back_removes_its_chunks_and_keeps_t
     let node = Node::new(1);
     node.put("file", b"old").await;
     drop(node.upload("file", &content(1, 3 * CHUNK_SIZE)).await);
-    eventually("the dropped upload is gone", || node.chunks("file") == 1).await;
+    until("the dropped upload is gone", || node.chunks("file") == 1).await;
 
     let (mut draft, mut sweep) = (node.draft(), Sweep::new(node.replica.clone()));
     node.upload("file", &content(2, 2 * CHUNK_SIZE)).await.publish(&mut draft, &mut sweep).unwrap();

@@ -1,19 +1,17 @@
 //! A replica, and what the tests ask of it.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use numax_blobs::{Manifest, Upload, read, stat};
-use numax_crdt::{Key, Kind, NodeId, Range};
+use numax_crdt::{Kind, NodeId, Range};
 use numax_replica::{Draft, Replica, ReplicaConfig};
 use numax_store::{Faults, MemDisk, MemGenerations};
+
+pub use numax_fixture::key;
 
 pub struct Node {
     pub replica: Replica,
     pub faults: Faults,
-}
-
-pub fn key(name: &str) -> Key {
-    Key::new(name.to_owned()).unwrap()
 }
 
 /// Bytes that differ between seeds and between chunks.
@@ -30,9 +28,7 @@ impl Node {
     }
 
     pub fn draft(&self) -> Draft {
-        let mut draft = Draft::new(self.replica.reader(), 1);
-        draft.load_inline(true);
-        draft
+        numax_fixture::draft(&self.replica, 1)
     }
 
     /// An upload that has not been finished.
@@ -83,15 +79,4 @@ impl Node {
     pub async fn pull(&self, other: &Self) {
         while self.pull_one(other).await {}
     }
-}
-
-pub async fn eventually(what: &str, is_true: impl Fn() -> bool) {
-    let poll = async {
-        while !is_true() {
-            tokio::time::sleep(Duration::from_millis(2)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), poll)
-        .await
-        .unwrap_or_else(|_| panic!("never true: {what}"));
 }

@@ -8,22 +8,20 @@ use numax_crdt::names::time;
 use numax_replica::at_rest::now_ms;
 use serde_json::Value;
 
+use numax_harness::{PATIENCE, retry};
+
 use crate::files::{command, ok, start};
 use crate::new::ask;
 use crate::program::Running;
 
 /// Polls a node's status until `is_reached` accepts it.
 fn status_when(at: &Path, data: &str, is_reached: impl Fn(&Value) -> bool) -> Value {
-    let deadline = Instant::now() + Duration::from_secs(120);
-    loop {
+    let attempt = || {
         let ended = command(at, &format!("status --json --data {data}"));
         let status: Value = serde_json::from_str(&ended.out).unwrap_or_default();
-        if is_reached(&status) {
-            return status;
-        }
-        assert!(Instant::now() < deadline, "{status:#}\n{}", ended.err);
-        std::thread::sleep(Duration::from_millis(50));
-    }
+        if is_reached(&status) { Ok(status) } else { Err(format!("{status:#}\n{}", ended.err)) }
+    };
+    retry(PATIENCE, attempt).unwrap()
 }
 
 /// Waits until the node has archived its log up to now.

@@ -12,6 +12,8 @@ use numax_relay::Links;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use numax_harness::{AGREE, wait_until};
+
 use super::guests::guests;
 use super::new::{home, numax as made};
 use super::program::{Ended, Running, numax};
@@ -144,11 +146,9 @@ impl App {
             let names = fs::read_dir(self.path("tmp")).unwrap().map(|entry| entry.unwrap().file_name());
             Vec::from_iter(names.filter(|name| name.to_string_lossy().starts_with("numax")))
         };
-        let began = Instant::now();
-        while !(self.processes().is_empty() && folders().is_empty()) {
-            assert!(began.elapsed() < Duration::from_secs(60), "{:?} {:?}", self.processes(), folders());
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        let waited =
+            wait_until("nothing is left", AGREE, || Ok(self.processes().is_empty() && folders().is_empty()));
+        assert!(waited.is_ok(), "{:?} {:?}", self.processes(), folders());
     }
 }
 

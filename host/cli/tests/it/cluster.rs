@@ -2,7 +2,8 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::{Duration, Instant};
+
+use numax_harness::{PATIENCE, retry};
 
 use super::program::{Ended, Running, run};
 
@@ -16,15 +17,11 @@ fn node_of(ended: Ended) -> String {
 
 /// Runs a command until it prints a text; all that it printed then.
 fn prints(folder: &Path, command: &str, text: &str) -> String {
-    let start = Instant::now();
-    loop {
+    let attempt = || {
         let Ended { out, err, .. } = run(folder, &words(command));
-        if out.contains(text) {
-            return out;
-        }
-        assert!(start.elapsed() < Duration::from_secs(120), "{text:?} is not in:\n{out}{err}");
-        std::thread::sleep(Duration::from_millis(100));
-    }
+        if out.contains(text) { Ok(out) } else { Err(format!("{text:?} is not in:\n{out}{err}")) }
+    };
+    retry(PATIENCE, attempt).unwrap()
 }
 
 fn address(folder: &Path, data: &str) -> String {

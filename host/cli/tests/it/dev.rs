@@ -6,7 +6,9 @@ use std::fs;
 use std::io::Write;
 use std::path::Path;
 use std::process::{ChildStdin, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use numax_harness::{PATIENCE, retry, wait_until};
 
 /// A project in the language that builds fastest, and its development.
 fn develop(folder: &Path, nodes: &str) -> Option<(Running, ChildStdin)> {
@@ -37,15 +39,11 @@ fn addresses(dev: &mut Running, folder: &Path) -> Vec<String> {
 
 /// Asks until the answer has these words.
 fn until(address: &str, request: &str, words: &str) -> String {
-    let start = Instant::now();
-    loop {
+    let attempt = || {
         let answer = ask(address, request);
-        if answer.contains(words) {
-            return answer;
-        }
-        assert!(start.elapsed() < Duration::from_secs(300), "{words:?} is not in:\n{answer}");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+        if answer.contains(words) { Ok(answer) } else { Err(format!("{words:?} is not in:\n{answer}")) }
+    };
+    retry(PATIENCE, attempt).unwrap()
 }
 
 #[test]
@@ -145,20 +143,13 @@ fn whoever_quits_leaves_no_compiler_behind() {
         .env("PATH", path)
         .stdin(Stdio::piped());
     let mut dev = Running::of(folder.path(), "dev", command);
-    let start = Instant::now();
-    while !pid.exists() {
-        assert!(start.elapsed() < Duration::from_secs(60), "the compiler was not called");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    numax_harness::until("the compiler is called", || pid.exists());
     dev.stdin().write_all(b"q").unwrap();
     dev.end().expect(0, &[]);
     // One that has ended has no command line, until somebody asks how it ended.
     let command = Path::new("/proc").join(fs::read_to_string(&pid).unwrap().trim()).join("cmdline");
-    let start = Instant::now();
-    while fs::read(&command).is_ok_and(|line| !line.is_empty()) {
-        assert!(start.elapsed() < Duration::from_secs(10), "the compiler still runs");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    let runs = || fs::read(&command).is_ok_and(|line| !line.is_empty());
+    wait_until("the compiler has ended", Duration::from_secs(10), || Ok(!runs())).unwrap();
 }
 
 #[test]
@@ -181,11 +172,7 @@ fn the_last_of_many_saves_runs_and_a_page_needs_no_build() {
     assert!(
         made(folder, "new shop --lang python --prepare").expect(0, &[]).out.contains("in the background")
     );
-    let start = Instant::now();
-    while !shop.join("dist/shop.wasm").exists() {
-        assert!(start.elapsed() < Duration::from_secs(300), "nothing is built in the background");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    numax_harness::until("the background build has ended", || shop.join("dist/shop.wasm").exists());
     let mut command = numax(folder);
     command.args(["dev", "shop", "--http", "127.0.0.1:0"]).envs(home());
     let mut dev = Running::of(folder, "dev", command);

@@ -1,10 +1,9 @@
 //! `numax new`: every project that it makes builds, passes its own test and runs.
 
 use super::program::{Ended, Running, run_with};
+use numax_harness::http;
 pub use numax_testing::has_tool as there;
 use std::fs;
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
 
@@ -22,12 +21,8 @@ pub fn numax(folder: &Path, line: &str) -> Ended {
 
 /// The answer to a request, head and body.
 pub fn ask(address: &str, request: &str) -> String {
-    let mut stream = TcpStream::connect(address).unwrap();
-    write!(stream, "{request} HTTP/1.1\r\nhost: test\r\naccept: text/html\r\nconnection: close\r\n\r\n")
-        .unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    answer
+    let head = http::request(request, "accept: text/html\r\nconnection: close\r\n", "");
+    http::send(address, &head, &[]).to_string()
 }
 
 /// Makes, builds, tests and runs a project of each kind.

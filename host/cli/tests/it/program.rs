@@ -2,7 +2,9 @@
 
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use numax_harness::Process;
 
 /// The program in a folder of its own, with nothing of the user's around it but the cache that all tests share.
 pub fn numax(folder: &Path) -> Command {
@@ -60,7 +62,7 @@ impl Ended {
 
 /// A program that runs on, with its stderr in a file.
 pub struct Running {
-    child: std::process::Child,
+    process: Process,
     log: std::path::PathBuf,
 }
 
@@ -81,68 +83,56 @@ impl Running {
         let log = folder.join(format!("{name}.log"));
         let file = std::fs::File::create(&log).unwrap();
         let child = command.stdout(Stdio::piped()).stderr(file).spawn().unwrap();
-        Self { child, log }
+        Self { process: Process(child), log }
     }
 
     /// Waits for a line on stderr that contains the words, and gives it.
     pub fn line(&mut self, words: &str) -> String {
-        let start = Instant::now();
-        loop {
-            let log = std::fs::read_to_string(&self.log).unwrap();
-            if let Some(line) = log.lines().find(|line| line.contains(words)) {
-                return line.to_owned();
-            }
-            let ended = self.child.try_wait().unwrap();
-            assert!(
-                ended.is_none() && start.elapsed() < Duration::from_secs(300),
-                "{words:?} is not in:\n{log}"
-            );
-            std::thread::sleep(Duration::from_millis(10));
-        }
+        let log = || std::fs::read_to_string(&self.log).unwrap();
+        let find = || log().lines().find(|line| line.contains(words)).map(str::to_owned);
+        let waited = self.process.wait_until_ready(None, || find().is_some());
+        find().unwrap_or_else(|| panic!("{words:?} is not in:\n{}\n{waited:?}", log()))
     }
 
     /// Its standard input, if that is a pipe.
     pub fn stdin(&mut self) -> std::process::ChildStdin {
-        self.child.stdin.take().unwrap()
+        self.process.0.stdin.take().unwrap()
     }
 
     /// Gives it a moment, in which it must not end.
     pub fn alive(&mut self) {
         std::thread::sleep(Duration::from_millis(10));
-        assert_eq!(self.child.try_wait().unwrap(), None, "{}", std::fs::read_to_string(&self.log).unwrap());
+        assert_eq!(
+            self.process.0.try_wait().unwrap(),
+            None,
+            "{}",
+            std::fs::read_to_string(&self.log).unwrap()
+        );
     }
 
     pub fn signal(&self, name: &str) {
-        let sent = Command::new("kill").args([&format!("-{name}"), &self.child.id().to_string()]).status();
-        assert!(sent.unwrap().success());
+        self.process.signal(name).unwrap();
     }
 
     /// Waits until something is on stdout, and takes a little of it.
     pub fn out(&mut self) -> Vec<u8> {
         let mut some = vec![0; 16];
-        let read = std::io::Read::read(self.child.stdout.as_mut().unwrap(), &mut some).unwrap();
+        let read = std::io::Read::read(self.process.0.stdout.as_mut().unwrap(), &mut some).unwrap();
         some.truncate(read);
         some
     }
 
     /// Waits for the first line on stdout.
     pub fn first_line(&mut self) -> String {
-        let out = std::io::BufReader::new(self.child.stdout.as_mut().unwrap());
+        let out = std::io::BufReader::new(self.process.0.stdout.as_mut().unwrap());
         std::io::BufRead::lines(out).next().unwrap().unwrap()
     }
 
     /// Waits for the end.
     pub fn end(&mut self) -> Ended {
-        let status = self.child.wait().unwrap();
+        let status = self.process.0.wait().unwrap();
         let mut out = String::new();
-        std::io::Read::read_to_string(self.child.stdout.as_mut().unwrap(), &mut out).unwrap();
+        std::io::Read::read_to_string(self.process.0.stdout.as_mut().unwrap(), &mut out).unwrap();
         Ended { code: status.code(), out, err: std::fs::read_to_string(&self.log).unwrap() }
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }

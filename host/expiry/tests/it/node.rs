@@ -1,44 +1,35 @@
 //! A replica with a clock and a cleaner.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use numax_crdt::{Key, Kind, NodeId};
+use numax_crdt::{Key, Kind};
 use numax_expiry::{Cleaner, Family, Trust, WRITER};
-use numax_replica::{Applied, Draft, DraftError, Given, Replica, ReplicaConfig};
+use numax_fixture::{Clock, run};
+use numax_replica::{Applied, Draft, DraftError, Replica};
 use tokio::sync::broadcast::Receiver;
+
+pub use numax_fixture::key;
 
 /// The start of all clocks. It is a multiple of an hour.
 pub const START: u64 = 1_800_000_000_000;
 pub const HOUR: u64 = 3_600_000;
 
-pub fn key(name: &str) -> Key {
-    Key::new(name.to_owned()).unwrap()
-}
-
-pub fn run<T>(work: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(work)
-}
-
 pub struct Node {
     pub replica: Replica,
     pub cleaner: Cleaner,
-    clock: Arc<AtomicU64>,
+    clock: Clock,
     applied: Receiver<Arc<Applied>>,
     _dir: tempfile::TempDir,
 }
 
 impl Node {
     pub fn new(id: u8) -> Self {
-        let (dir, id, clock) =
-            (tempfile::tempdir().unwrap(), NodeId([id; 32]), Arc::new(AtomicU64::new(START)));
-        let read = clock.clone();
-        let given = Some(Given { now_ms: Arc::new(move || read.load(Relaxed)) });
-        let replica = Replica::open(ReplicaConfig { given, ..ReplicaConfig::new(dir.path(), id) }).unwrap();
+        let clock = Clock::new(START);
+        let (replica, dir) = numax_fixture::open(id, |config| config.given = Some(clock.given()));
         Self {
             applied: replica.applied(),
+            cleaner: Cleaner::new(replica.node(), &[Family::EXPIRING]),
             replica,
-            cleaner: Cleaner::new(id, &[Family::EXPIRING]),
             clock,
             _dir: dir,
         }
@@ -46,14 +37,12 @@ impl Node {
 
     /// Sets the clock to this many milliseconds after [`START`].
     pub fn at(&mut self, ms: u64) -> &mut Self {
-        self.clock.store(START + ms, Relaxed);
+        self.clock.set(START + ms);
         self
     }
 
     pub fn draft(&self, writer: u64) -> Draft {
-        let mut draft = Draft::new(self.replica.reader(), writer);
-        draft.load_inline(true);
-        draft
+        numax_fixture::draft(&self.replica, writer)
     }
 
     pub fn commit(&self, mut draft: Draft) {
@@ -62,10 +51,7 @@ impl Node {
 
     /// Runs and commits one turn.
     pub fn turn<T>(&self, calls: impl FnOnce(&mut Draft, u64) -> Result<T, DraftError>) -> T {
-        let mut draft = self.draft(1);
-        let result = calls(&mut draft, self.replica.now_ms()).unwrap();
-        self.commit(draft);
-        result
+        numax_fixture::commit(&self.replica, |draft| calls(draft, self.replica.now_ms()).unwrap())
     }
 
     pub fn set(&self, name: &str, value: &'static str, ttl_ms: u64) {
@@ -128,7 +114,6 @@ impl Node {
     /// Receives the batches of another node.
     pub fn receive(&self, from: &Self) {
         from.replica.view().unwrap();
-        let page = from.replica.batches_after(&self.replica.vector(), None, 16 << 20).unwrap();
-        run(self.replica.ingest(page.batches)).unwrap();
+        numax_fixture::send(&from.replica, &self.replica);
     }
 }

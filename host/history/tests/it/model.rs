@@ -47,11 +47,11 @@ impl Values {
         let (mut applied, began_ms) = (node.replica.applied(), now_ms());
         match random.random_range(0..12) {
             0 if self.file.take().is_some() => {
-                node.runtime.block_on(numax_blobs::remove_file(&node.replica, key)).unwrap();
+                numax_fixture::run(numax_blobs::remove_file(&node.replica, key)).unwrap();
             }
             0 | 1 => {
                 let content = self.file.insert(word.repeat(20));
-                node.runtime.block_on(async {
+                numax_fixture::run(async {
                     let mut upload = Upload::begin(&node.replica, key, "text/plain").unwrap();
                     upload.write(content.as_bytes()).await.unwrap();
                     upload.commit().await.unwrap();

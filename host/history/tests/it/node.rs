@@ -1,40 +1,22 @@
 //! A datastore in a temporary directory, and what a cluster would do to it.
 
-use std::{
-    path::PathBuf,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering::Relaxed},
-    },
-    thread::sleep,
-    time::{Duration, Instant},
-};
+use std::{path::PathBuf, thread::sleep, time::Duration};
 
-use numax_crdt::{Key, Kind, NodeId};
+use numax_crdt::Kind;
+use numax_fixture::{Clock, run};
+use numax_harness::until;
 use numax_history::{HistoryError, Past, Scope, Timeline, quiet};
 use numax_replica::{
-    Ask, Draft, Given, PageRequest, Read, Replica, ReplicaConfig, Told,
+    Ask, Draft, PageRequest, Read, Replica, Told,
     at_rest::{StateView, now_ms},
 };
 use numax_store_tools::value::get;
 use tempfile::TempDir;
-use tokio::runtime::{Builder, Runtime};
+
+pub use numax_fixture::key;
 
 /// Where virtual clocks start.
 pub const START: u64 = 1_700_000_000_000;
-
-pub fn key(name: &str) -> Key {
-    Key::new(name.to_owned()).unwrap()
-}
-
-#[track_caller]
-pub fn until(what: &str, mut is_done: impl FnMut() -> bool) {
-    let began = Instant::now();
-    while !is_done() {
-        assert!(began.elapsed() < Duration::from_secs(120), "timed out waiting until {what}");
-        sleep(Duration::from_millis(1));
-    }
-}
 
 /// A time of the wall clock that is after every earlier write, and before every later one.
 pub fn moment() -> u64 {
@@ -50,8 +32,7 @@ pub fn register(past: &Past, name: &str) -> Option<String> {
 
 pub struct Node {
     pub replica: Replica,
-    pub runtime: Runtime,
-    clock: Arc<AtomicU64>,
+    clock: Clock,
     pub dir: TempDir,
 }
 
@@ -67,19 +48,19 @@ impl Node {
     }
 
     fn open(id: u8, has_own_clock: bool) -> Self {
-        let (dir, clock) = (TempDir::new().unwrap(), Arc::new(AtomicU64::new(START)));
-        let mut config = ReplicaConfig::new(dir.path().join("data"), NodeId([id; 32]));
-        (config.core.segment_bytes, config.core.op_log_budget) = (64 << 10, 1 << 20);
-        config.core.flush_interval = Duration::from_millis(50);
-        let read = clock.clone();
-        config.given = has_own_clock.then(|| Given { now_ms: Arc::new(move || read.load(Relaxed)) });
-        let runtime = Builder::new_current_thread().enable_all().build().unwrap();
-        Self { replica: Replica::open(config).unwrap(), runtime, clock, dir }
+        let clock = Clock::new(START);
+        let (replica, dir) = numax_fixture::open(id, |config| {
+            config.core.segment_bytes = 64 << 10;
+            config.core.op_log_budget = 1 << 20;
+            config.core.flush_interval = Duration::from_millis(50);
+            config.given = has_own_clock.then(|| clock.given());
+        });
+        Self { replica, clock, dir }
     }
 
     /// Sets the clock to so many milliseconds after [`START`].
     pub fn at(&self, ms: u64) -> &Self {
-        self.clock.store(START + ms, Relaxed);
+        self.clock.set(START + ms);
         self
     }
 
@@ -96,10 +77,7 @@ impl Node {
     }
 
     pub fn commit(&self, write: impl FnOnce(&mut Draft)) {
-        let mut draft = Draft::new(self.replica.reader(), 1);
-        draft.load_inline(true);
-        write(&mut draft);
-        self.runtime.block_on(self.replica.commit(draft.take())).unwrap();
+        numax_fixture::commit(&self.replica, write);
     }
 
     pub fn set(&self, name: &str, value: &str) {
@@ -111,12 +89,8 @@ impl Node {
         let wanted = from.replica.recorded().unwrap().vector;
         until("the batches have arrived", || {
             let known = self.replica.recorded().unwrap().vector;
-            let mut cursor = None;
-            while !known.covers_vector(&wanted) {
-                let page = from.replica.batches_after(&known, cursor, 1 << 20).unwrap();
-                self.runtime.block_on(self.replica.ingest(page.batches)).unwrap();
-                let Some(next) = page.next else { break };
-                cursor = Some(next);
+            if !known.covers_vector(&wanted) {
+                run(self.replica.ingest(numax_fixture::batches_after(&from.replica, &known))).unwrap();
             }
             self.replica.recorded().unwrap().vector.covers_vector(&wanted)
         });
@@ -138,9 +112,9 @@ impl Node {
             page.is_some()
         });
         let Some(Told::State(page)) = page else { panic!("{page:?}") };
-        self.runtime.block_on(self.replica.ask(Ask::TakePage(page))).unwrap();
+        run(self.replica.ask(Ask::TakePage(page))).unwrap();
         until("the transfer has ended", || {
-            self.runtime.block_on(self.replica.ask(Ask::FinishTransfer)).unwrap();
+            run(self.replica.ask(Ask::FinishTransfer)).unwrap();
             self.replica.transfer_state().is_none()
         });
         assert!(self.replica.recorded().unwrap().vector.covers_vector(&wanted));
@@ -166,6 +140,6 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        let _ = self.runtime.block_on(self.replica.shutdown());
+        let _ = run(self.replica.shutdown());
     }
 }

@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use numax_crdt::{Kind, NodeId, Range};
+use numax_crdt::{Kind, Range};
+use numax_fixture::run;
 use numax_jobs::{
     Announcement, Attempt, Changes, Config, Effect, Event, Facts, JobId, JobName, Need, NewJob, Now, Outcome,
     QueueConfig, QueueName, Scheduler, WRITER,
 };
-use numax_replica::{Applied, Draft, DraftError, Replica, ReplicaConfig};
+use numax_replica::{Applied, Draft, DraftError, Replica};
 use tokio::sync::broadcast::Receiver;
 
 /// The start of all wall clocks. It is a multiple of an hour.
@@ -21,10 +22,6 @@ pub fn queue() -> QueueName {
 
 pub fn keyed(key: &str) -> JobName {
     queue().job(JobId::of_key("mail", key))
-}
-
-fn run<T>(work: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(work)
 }
 
 pub struct Node {
@@ -49,8 +46,8 @@ pub struct Node {
 
 impl Node {
     pub fn new(id: u8, config: QueueConfig) -> Self {
-        let (dir, now) = (tempfile::tempdir().unwrap(), Now { steady_ms: 0, wall_ms: START });
-        let replica = Replica::open(ReplicaConfig::new(dir.path(), NodeId([id; 32]))).unwrap();
+        let now = Now { steady_ms: 0, wall_ms: START };
+        let (replica, dir) = numax_fixture::open(id, |_| {});
         let mut node = Self {
             scheduler: Scheduler::new(
                 Config::new(replica.node(), 0, replica.vector()),
@@ -144,8 +141,7 @@ impl Node {
 
     /// Applies the other node's batches.
     pub fn pull(&mut self, other: &Self) {
-        let page = other.replica.batches_after(&self.replica.vector(), None, usize::MAX).unwrap();
-        run(self.replica.ingest(page.batches)).unwrap();
+        numax_fixture::send(&other.replica, &self.replica);
     }
 
     /// Moves both clocks, and returns the attempts that have started since the last call.
@@ -162,9 +158,7 @@ impl Node {
     }
 
     pub fn draft(&self, writer: u64) -> Draft {
-        let mut draft = Draft::new(self.replica.reader(), writer);
-        draft.load_inline(true);
-        draft
+        numax_fixture::draft(&self.replica, writer)
     }
 
     pub fn commit(&self, mut draft: Draft) -> Result<(), String> {
@@ -173,10 +167,7 @@ impl Node {
 
     /// Runs and commits one turn.
     pub fn turn<T>(&self, calls: impl FnOnce(&mut Draft, u64) -> Result<T, DraftError>) -> T {
-        let mut draft = self.draft(1);
-        let result = calls(&mut draft, self.now.wall_ms).unwrap();
-        self.commit(draft).unwrap();
-        result
+        numax_fixture::commit(&self.replica, |draft| calls(draft, self.now.wall_ms).unwrap())
     }
 
     /// A job whose home is this node. An empty key is none.

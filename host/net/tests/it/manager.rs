@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
 use bytes::Bytes;
+use numax_harness::nonblocking::until;
 use numax_net::{
     CloseCode, Closed, MAX_FRAME, NetConfig, NetEvent, PeerAddr, Problem, Refusal, SendError,
     discovery::StaticDiscovery,
@@ -142,12 +143,7 @@ async fn simultaneous_dials_leave_one_link() {
         b.keep(if round % 2 == 0 { a.at() } else { a.at_id() });
         agree(&mut a, &mut b).await;
         // They may have agreed on the link that is about to lose.
-        let one_each = async {
-            while (a.net.links().len(), b.net.links().len()) != (1, 1) {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-        };
-        tokio::time::timeout(LONG, one_each).await.unwrap();
+        until("each node has one link", || (a.net.links().len(), b.net.links().len()) == (1, 1)).await;
         tokio::join!(a.net.shutdown(), b.net.shutdown());
     }
 }

@@ -1,10 +1,8 @@
 //! Trust that changes while nodes run, and names that keep clusters apart.
 
-use std::{
-    fs,
-    time::{Duration, SystemTime},
-};
+use std::{fs, time::SystemTime};
 
+use numax_harness::nonblocking::until;
 use numax_net::{
     ClusterName, NetConfig, NetEvent, REVOKED_FILE,
     ca::{self, Authority, IssueOptions},
@@ -12,7 +10,7 @@ use numax_net::{
 
 use crate::{
     rogue::{READY, Rogue},
-    support::{Cluster, DAY, LONG, Node, issue_expired, issue_for_a_day, over_both},
+    support::{Cluster, DAY, Node, issue_expired, issue_for_a_day, over_both},
 };
 
 over_both!(
@@ -61,11 +59,14 @@ async fn a_revocation_is_passed_on_ends_links_and_outlasts_a_restart(cluster: Cl
 
     // A node that was not there hears of it with its first link.
     let late = cluster.dialer("late", &[hub.at()]);
-    until(|| late.net.is_revoked(lost.id())).await;
+    until("the revocation arrives", || late.net.is_revoked(lost.id())).await;
 
     // It is saved in the background, and a disk may take longer than a shutdown waits.
     let id = ca::show(&cluster.ca()).unwrap().node.short();
-    until(|| cluster.datastore(&format!("hub/identity/revoked-by-{id}.txt")).exists()).await;
+    until("the revocation is stored", || {
+        cluster.datastore(&format!("hub/identity/revoked-by-{id}.txt")).exists()
+    })
+    .await;
     let mut restarted = cluster.start("hub");
     lost.keep(restarted.at());
     restarted.says(&revoked).await;
@@ -136,7 +137,7 @@ async fn a_renewed_certificate_counts_on_the_link_that_is_up(cluster: Cluster) {
 
     authority.renew(&file, DAY * 900).unwrap();
     let ends = ca::inspect(&file).unwrap().not_after;
-    until(|| server.net.links()[0].certificate_ends == Some(ends)).await;
+    until("the link has the new certificate", || server.net.links()[0].certificate_ends == Some(ends)).await;
     assert_eq!(server.net.links()[0].link, link);
 
     fs::write(&file, "garbage").unwrap();
@@ -173,13 +174,4 @@ async fn a_link_ends_when_its_peer_is_taken_off_the_list(cluster: Cluster) {
     node.says("the peer refused this node").await;
     server.net.allow_only(&[node.id()]);
     server.up().await;
-}
-
-async fn until(holds: impl Fn() -> bool) {
-    let waiting = async {
-        while !holds() {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(LONG, waiting).await.unwrap();
 }

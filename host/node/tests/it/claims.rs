@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use numax_claims::{AttemptId, Edit, Entry, SEAT_FILE, VoterState, rows};
-use numax_crdt::Key;
+use numax_fixture::key;
+use numax_harness::nonblocking::{retry, until};
 use numax_net::ca::{self, IssueOptions};
 use numax_node::config::{Inputs, load};
 use numax_node::{Node, NodeError};
@@ -13,10 +14,6 @@ use tokio::task::JoinSet;
 use super::world::{Running, World};
 
 pub const PATIENCE: Duration = Duration::from_secs(90);
-
-fn key(name: &str) -> Key {
-    Key::new(name.to_owned()).unwrap()
-}
 
 /// Starts a node in the datastore `folder`, which is created if it is missing.
 pub async fn start(world: &World, folder: &str, name: &str, voters: &str, peers: &[&Running]) -> Running {
@@ -47,29 +44,13 @@ pub async fn alone(world: &World, folder: &str, flags: &[(&'static str, &str)]) 
     Node::start(&load(&Inputs { file: Some(file), flags, ..Inputs::default() }).unwrap()).await
 }
 
-pub async fn until(what: &str, is_so: impl Fn() -> bool) {
-    let waiting = async {
-        while !is_so() {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    assert!(tokio::time::timeout(PATIENCE, waiting).await.is_ok(), "it never happened that {what}");
-}
-
 async fn reports(node: &Running, problem: &str) {
     until(problem, || node.node.voters().problems.iter().any(|found| found.contains(problem))).await;
 }
 
 /// Retries with the same owner until there is a result, since a loaded machine can miss the timeout.
 async fn claim(node: &Node, name: &str, owner: &str) -> bool {
-    let began = std::time::Instant::now();
-    loop {
-        match node.claim(key(name), owner.to_owned(), None).await {
-            Ok(won) => return won,
-            Err(why) => assert!(began.elapsed() < PATIENCE, "{why}"),
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    retry(PATIENCE, || node.claim(key(name), owner.to_owned(), None)).await.unwrap()
 }
 
 pub fn draft(node: &Running) -> Draft {
@@ -144,11 +125,7 @@ async fn an_abandoned_attempt_is_evicted_and_a_minority_is_unavailable() {
     c.stop().await;
     assert!(claim(&a.node, "blocked", "ada").await, "two of three voters are enough");
     assert!(claim(&b.node, "second", "bob").await);
-    let began = std::time::Instant::now();
-    while let Err(why) = b.node.release_claim(key("listed"), "gone", true).await {
-        assert!(began.elapsed() < PATIENCE, "{why}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    retry(PATIENCE, || b.node.release_claim(key("listed"), "gone", true)).await.unwrap();
     assert_eq!(entries(&b, "listed"), []);
     until("the claim arrives", || rows::won(&entries(&a, "second")).is_some()).await;
     b.stop().await;

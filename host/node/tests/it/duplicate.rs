@@ -1,10 +1,10 @@
 //! Two nodes that run with one key, because a datastore or a running process was copied.
 
 use std::path::Path;
-use std::time::Duration;
 
 use bytes::Bytes;
 use numax_crdt::{Batch, Hlc, Key, Kind, NodeId, Op, Origin, Put, RowName};
+use numax_harness::nonblocking::eventually;
 
 use super::world::{Running, World};
 
@@ -69,12 +69,8 @@ async fn rows_that_differ_under_equal_vectors_are_found_and_united() {
     let a = world.node("a", &[]).await;
     let b = world.node("b", &[&a]).await;
     assert_eq!(a.replica.vector(), b.replica.vector());
-    let united = async {
-        while a.get("b").await.is_none() || b.get("a").await.is_none() {
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(120), united).await.expect("the rows still differ");
+    eventually("the rows are united", async || a.get("b").await.is_some() && b.get("a").await.is_some())
+        .await;
     a.increment("k", 1).await;
     b.reaches("k", 1).await;
     assert_eq!(a.replica.state_hash().unwrap(), b.replica.state_hash().unwrap());

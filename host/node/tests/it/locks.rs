@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use numax_claims::LINEAGE_FILE;
 use numax_crdt::{Dot, Key, Kind, Range};
+use numax_harness::nonblocking::{retry, until};
 use numax_introspect::{RetireOutcome, RetireRequest, RuntimeControl};
 use numax_net::ca::Authority;
 use numax_node::{HolderState, Modules, Node};
@@ -12,7 +13,7 @@ use numax_runtime::{Backend, ClusterHold};
 use numax_snapshots::{AwsVariables, Location, Repository, RestoreOptions};
 use tokio::task::JoinSet;
 
-use super::claims::{PATIENCE, alone, start, stop, three, until};
+use super::claims::{PATIENCE, alone, start, stop, three};
 use super::world::{Running, World};
 
 async fn try_lock(node: &Node, name: &str, limit: Duration) -> Result<Option<Box<dyn ClusterHold>>, String> {
@@ -21,29 +22,18 @@ async fn try_lock(node: &Node, name: &str, limit: Duration) -> Result<Option<Box
 
 /// Retries until the lock is granted, since a loaded machine can miss the timeout.
 async fn lock(node: &Node, name: &str) -> Box<dyn ClusterHold> {
-    let began = Instant::now();
-    loop {
-        match try_lock(node, name, Duration::from_secs(5)).await {
-            Ok(share) => return share.expect("the node is in a cluster"),
-            Err(why) => assert!(began.elapsed() < PATIENCE, "{why}"),
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    let share = retry(PATIENCE, || try_lock(node, name, Duration::from_secs(5))).await;
+    share.unwrap().expect("the node is in a cluster")
 }
 
 /// Retries until the lock is refused for this reason.
 async fn is_refused(node: &Node, name: &str, reason: &str) {
-    let began = Instant::now();
-    loop {
-        let Err(why) = try_lock(node, name, Duration::from_millis(300)).await else {
-            panic!("{name} was granted")
-        };
-        if why.contains(reason) {
-            return;
-        }
-        assert!(began.elapsed() < PATIENCE, "{why}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    let attempt = async || match try_lock(node, name, Duration::from_millis(300)).await {
+        Ok(_) => panic!("{name} was granted"),
+        Err(why) if why.contains(reason) => Ok(()),
+        Err(why) => Err(why),
+    };
+    retry(PATIENCE, attempt).await.unwrap();
 }
 
 /// Commits a read-modify-write as a locked turn does, and returns the new number.
@@ -72,11 +62,9 @@ async fn turn(node: &Node, name: &str) -> u64 {
 
 async fn are_free(nodes: &[&Running]) {
     for node in nodes {
-        let began = Instant::now();
-        while let [held, ..] = &node.node.locks().await.unwrap()[..] {
-            assert!(began.elapsed() < PATIENCE, "{held:?}");
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        let check =
+            async || node.node.locks().await.unwrap().first().map_or(Ok(()), |held| Err(format!("{held:?}")));
+        retry(PATIENCE, check).await.unwrap();
     }
 }
 

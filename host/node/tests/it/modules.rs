@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use numax_harness::nonblocking::request;
 use numax_introspect::RuntimeIntrospection;
 use numax_node::config::ModuleConfig;
 use numax_node::{ModuleError, Modules, State};
@@ -78,12 +79,7 @@ impl Site {
 }
 
 async fn get(address: SocketAddr, path: &str) -> String {
-    let mut stream = TcpStream::connect(address).await.unwrap();
-    let request = format!("GET {path} HTTP/1.1\r\nhost: test\r\nconnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).await.unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.unwrap();
-    answer
+    request(address, &format!("GET {path}"), "").await.to_string()
 }
 
 fn env(name: &str, value: &str) -> Vec<(String, String)> {

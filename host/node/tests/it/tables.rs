@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use numax_harness::nonblocking::until;
 use numax_node::config::ModuleConfig;
 use numax_node::{Modules, State};
 use numax_runtime::SqlValue;
@@ -55,15 +56,6 @@ fn databases(folder: &Path) -> Vec<PathBuf> {
         |folder: PathBuf| std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
     let is_database = |file: &PathBuf| file.extension().is_some_and(|extension| extension == "sqlite");
     list(folder.join("data/tables")).flat_map(list).filter(is_database).collect()
-}
-
-async fn until(what: &str, is_done: impl Fn() -> bool) {
-    let waiting = async {
-        while !is_done() {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), waiting).await.expect(what);
 }
 
 #[tokio::test]

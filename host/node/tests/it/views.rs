@@ -3,7 +3,9 @@
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
-use numax_crdt::{Batch, Hlc, Key, Kind, NodeId, Op, Origin, Put, RowName};
+use numax_crdt::{Batch, Hlc, Kind, NodeId, Op, Origin, Put, RowName};
+use numax_fixture::key;
+use numax_harness::nonblocking::eventually;
 use numax_introspect::views::{Cause, FAMILIES, OperationQuery, SummaryQuery};
 use numax_introspect::{RuntimeIntrospection, format::now_ms, prometheus};
 use numax_node::Modules;
@@ -11,22 +13,8 @@ use numax_replica::{Draft, Place};
 
 use crate::world::{Running, World};
 
-fn key(name: &str) -> Key {
-    Key::new(name.to_owned()).unwrap()
-}
-
 fn facts(node: &Running) -> Modules {
     Modules::new(&node.node, &node.config, None)
-}
-
-async fn eventually(what: &str, check: impl AsyncFn() -> bool) {
-    for _ in 0..1800 {
-        if check().await {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    panic!("this never happened: {what}");
 }
 
 async fn write(node: &Running, change: impl FnOnce(&mut Draft)) {

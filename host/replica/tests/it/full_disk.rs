@@ -12,12 +12,10 @@ use numax_replica::{
     core::machine::{Event, Machine, Task},
 };
 use numax_store::{FaultPlan, FsDisk, FsGenerations, Reserve, Room, Survives};
+use numax_testing::SmallDisk;
 use tempfile::TempDir;
 
-use crate::{
-    common::{NOW, Node, key},
-    small_disk::SmallDisk,
-};
+use crate::common::{NOW, Node, key};
 
 const MIB: u64 = 1 << 20;
 

@@ -20,8 +20,6 @@ mod misses;
 mod open_files;
 mod reclaim;
 mod rich;
-#[path = "../../../store/tests/it/small_disk.rs"]
-mod small_disk;
 mod text;
 mod text_ids;
 mod threads;

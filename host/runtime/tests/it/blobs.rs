@@ -7,8 +7,8 @@ use crate::node::{Node, key, load, soon};
 use crate::server::{Server, serve, serve_with};
 use numax_blobs::CHUNK_SIZE;
 use numax_crdt::Kind;
+use numax_harness::nonblocking::until;
 use serde_json::json;
-use std::time::Duration;
 
 const POLICY: &str = "[capabilities]\nblobs = ['*']\nnetwork.serve = true\n";
 
@@ -32,12 +32,10 @@ async fn put(server: &Server, name: &str, kind: &str, bytes: &[u8]) -> Answer {
 }
 
 async fn has_chunks(node: &Node, name: &str, is_wanted: impl Fn(u64) -> bool) {
-    let poll = async {
-        while !is_wanted(node.draft().named_count(Kind::BLOB_CHUNKS, &key(name)).unwrap()) {
-            tokio::time::sleep(Duration::from_millis(2)).await;
-        }
-    };
-    soon("the expected number of chunks", poll).await;
+    until("the file has the expected number of chunks", || {
+        is_wanted(node.draft().named_count(Kind::BLOB_CHUNKS, &key(name)).unwrap())
+    })
+    .await;
 }
 
 /// The file `a` is still the text "old", and all other chunks go.

@@ -7,6 +7,7 @@ use crate::node::{Node, OPEN, engine, engine_with, key, load_with, soon};
 use crate::quotas::standing;
 use crate::server::serve_on;
 use numax_crdt::NodeId;
+use numax_harness::nonblocking::until;
 use numax_runtime::{Message, Module, ModuleOptions, PeerState, PeerView, Quota, QuotaUse};
 
 fn module(name: &str, cluster: bool, cron: Option<&str>) -> Module {
@@ -59,10 +60,8 @@ async fn a_handler_is_failing_from_its_third_failure_until_it_succeeds() {
     let loaded = module("events-failing", true, None);
     let module = start(&node, loaded.clone()).await.unwrap();
     (0..3).for_each(|_| order(&node, "fail", "news.a"));
-    soon("three failures", async {
-        while loaded.grant().failing_handlers(|_| true) != [("message handler".to_owned(), 3)] {
-            tokio::time::sleep(std::time::Duration::from_millis(5)).await;
-        }
+    until("the handler has failed three times", || {
+        loaded.grant().failing_handlers(|_| true) == [("message handler".to_owned(), 3)]
     })
     .await;
     order(&node, "publish", "news.b");

@@ -20,6 +20,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::sync::broadcast::Receiver;
 
+pub use numax_fixture::key;
+
 /// A policy that grants what most guests here need.
 pub const OPEN: &str = r#"
 version = 1
@@ -264,9 +266,7 @@ impl Node {
 
     /// A draft of the test's own, to read and to write with.
     pub fn draft(&self) -> Draft {
-        let mut draft = Draft::new(self.replica.reader(), u64::MAX);
-        draft.load_inline(true);
-        draft
+        numax_fixture::draft(&self.replica, u64::MAX)
     }
 
     /// A counter's committed value.
@@ -371,9 +371,4 @@ fn text(bytes: &[u8]) -> String {
 
 fn shown(value: Option<&Bytes>) -> String {
     value.map_or_else(|| "nothing".to_owned(), |value| text(value))
-}
-
-/// A key from text.
-pub fn key(name: &str) -> Key {
-    Key::new(name.to_owned()).unwrap()
 }

@@ -2,23 +2,21 @@
 
 use std::path::Path;
 
-use numax_crdt::{Key, NodeId, Range};
+use numax_crdt::{NodeId, Range};
+use numax_fixture::run;
 use numax_replica::{Draft, Replica, ReplicaConfig};
 use numax_snapshots::{CreateOptions, Repository, RestoreOptions, Snapshot, quiet};
 use numax_store::Engine;
 
-pub fn key(name: &str) -> Key {
-    Key::new(name.to_string()).unwrap()
-}
+pub use numax_fixture::key;
 
 pub fn node(node: u8) -> NodeId {
     NodeId([node; 32])
 }
 
-/// An open datastore, with the runtime that its calls need.
+/// An open datastore.
 pub struct Open {
     pub replica: Replica,
-    runtime: tokio::runtime::Runtime,
 }
 
 impl Open {
@@ -32,14 +30,13 @@ impl Open {
     }
 
     pub fn with_config(config: ReplicaConfig) -> Self {
-        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-        Self { replica: Replica::open(config).unwrap(), runtime }
+        Self { replica: Replica::open(config).unwrap() }
     }
 
     pub fn write(&self, write: impl FnOnce(&mut Draft)) {
         let mut draft = self.draft();
         write(&mut draft);
-        self.runtime.block_on(self.replica.commit(draft.take())).unwrap();
+        run(self.replica.commit(draft.take())).unwrap();
     }
 
     /// One batch that touches every kind of row: a counter, a set, a register and the node-local store.
@@ -60,9 +57,7 @@ impl Open {
     }
 
     pub fn draft(&self) -> Draft {
-        let mut draft = Draft::new(self.replica.reader(), 7);
-        draft.load_inline(true);
-        draft
+        numax_fixture::draft(&self.replica, 7)
     }
 
     /// What the turns left: the counter, the set's size as counted and as listed, the local value.
@@ -82,19 +77,11 @@ impl Open {
         while from.replica.vector().iter().map(|(_, seq)| seq).sum::<u64>() < from.state().turns {
             std::thread::sleep(std::time::Duration::from_millis(5));
         }
-        let (vector, mut cursor) = (self.replica.vector(), None);
-        loop {
-            let page = from.replica.batches_after(&vector, cursor, 1 << 20).unwrap();
-            self.runtime.block_on(self.replica.ingest(page.batches)).unwrap();
-            match page.next {
-                Some(next) => cursor = Some(next),
-                None => return,
-            }
-        }
+        numax_fixture::send(&from.replica, &self.replica);
     }
 
     pub fn close(self) {
-        self.runtime.block_on(self.replica.shutdown()).unwrap();
+        run(self.replica.shutdown()).unwrap();
     }
 }
 

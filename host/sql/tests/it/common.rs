@@ -3,18 +3,20 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    sync::{Arc, LazyLock},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use bytes::Bytes;
-use numax_crdt::{Key, NodeId, TransferState};
+use numax_crdt::{NodeId, TransferState};
+use numax_harness::until;
 use numax_policy::{Policy, tables::Table};
 use numax_replica::{Ask, Draft, DraftError, PageRequest, Read, Replica, ReplicaConfig, Told};
 use numax_sql::{Answer, Database, Error, Query, Value};
 use numax_store::{MemDisk, MemGenerations, Survives};
 use tempfile::TempDir;
-use tokio::runtime::Runtime;
+
+pub use numax_fixture::{key, run as wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -48,27 +50,8 @@ pub fn tables(declaration: &str) -> Vec<Table> {
     Policy::parse(&format!("{grants}\n{declaration}"), "policy.toml").unwrap().tables().to_vec()
 }
 
-pub fn key(name: &str) -> Key {
-    Key::new(name.to_string()).unwrap()
-}
-
 pub fn bytes(text: &str) -> Bytes {
     Bytes::copy_from_slice(text.as_bytes())
-}
-
-pub fn wait<T>(future: impl Future<Output = T>) -> T {
-    static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
-        tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_time().build().unwrap()
-    });
-    RUNTIME.block_on(async { tokio::time::timeout(TIMEOUT, future).await.expect("timed out") })
-}
-
-pub fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
-    let began = Instant::now();
-    while !holds() {
-        assert!(began.elapsed() < TIMEOUT, "timed out: {what}");
-        std::thread::sleep(Duration::from_millis(1));
-    }
 }
 
 pub fn query(database: &Database, sql: &str, parameters: &[Value]) -> Result<Answer, Error> {
@@ -94,10 +77,7 @@ pub fn select(database: &Database, sql: &str) -> String {
 }
 
 pub fn commit(replica: &Replica, write: impl FnOnce(&mut Draft) -> Result<(), DraftError>) {
-    let mut draft = Draft::new(replica.reader(), 1);
-    draft.load_inline(true);
-    write(&mut draft).unwrap();
-    wait(replica.commit(draft.take())).unwrap();
+    numax_fixture::commit(replica, |draft| write(draft).unwrap());
 }
 
 /// Gives `to` the batches that it lacks. Returns false if the log of `from` does not have them.
@@ -123,7 +103,7 @@ pub fn send_state(from: &Replica, to: &Replica) {
     from.view().unwrap();
     let Told::State(page) = from.read(Read::State(request)).unwrap() else { panic!("no page") };
     wait(to.ask(Ask::TakePage(page))).unwrap();
-    eventually("the state transfer ends", || {
+    until("the state transfer ends", || {
         matches!(wait(to.ask(Ask::FinishTransfer)).unwrap(), Told::Progress { transfer: None, .. })
     });
 }

@@ -4,13 +4,14 @@
 //! `NUMAX_SQL_SEEDS=100` runs more seeds.
 
 use numax_crdt::VersionVector;
+use numax_harness::until;
 use numax_replica::{Draft, DraftError, Durability};
 use numax_sql::Database;
 use numax_store::Survives;
 use rand::{RngExt, SeedableRng, rngs::ChaCha8Rng, seq::IndexedRandom};
 use tempfile::TempDir;
 
-use crate::common::{Node, TABLES, bytes, eventually, key, select, send_batches, send_state, tables, wait};
+use crate::common::{Node, TABLES, bytes, key, select, send_batches, send_state, tables, wait};
 
 const STEPS: usize = 200;
 
@@ -114,7 +115,7 @@ fn run(seed: u64) {
         }
     }
     // One round can be too few: a state transfer may come from a view that is a second old.
-    eventually("all nodes have the same batches", || {
+    until("all nodes have the same batches", || {
         (0..3).for_each(|at| replicate(&nodes[at], &nodes[(at + 1) % 3], true));
         nodes.iter().all(|node| rows_vector(node) == rows_vector(&nodes[0]))
     });

@@ -7,14 +7,14 @@ use std::{
 };
 
 use numax_crdt::NodeId;
+use numax_harness::until;
 use numax_replica::{Ask, Replica, ReplicaConfig};
 use numax_sql::{Database, Error};
 use numax_store::Survives;
 use tempfile::TempDir;
 
 use crate::common::{
-    Node, TABLES, bytes, commit, database_files, eventually, key, query, select, send_batches, send_state,
-    tables, wait,
+    Node, TABLES, bytes, commit, database_files, key, query, select, send_batches, send_state, tables, wait,
 };
 
 const COUNT: &str = "SELECT count(*) FROM articles";
@@ -98,7 +98,7 @@ fn a_file_that_is_missing_or_damaged_at_the_start_is_rebuilt() {
             damage(file);
         });
         assert_eq!((node.select(COUNT), node.database.status().rebuilds), ("300".into(), 1));
-        eventually("the damaged file is removed", || database_files(node.folder.path()).len() == 1);
+        until("the damaged file is removed", || database_files(node.folder.path()).len() == 1);
     }
 }
 
@@ -149,7 +149,7 @@ fn a_kill_during_a_rebuild_leaves_nothing_that_is_used() {
         numax_sql::remove(node.folder.path()).unwrap();
     });
     let mut survivors = Vec::new();
-    eventually("the rebuild ends", || {
+    until("the rebuild ends", || {
         let status = node.database.status();
         let stage = status.rebuild.map_or(0, |progress| 1 + progress.rows / 1024) as usize;
         if survivors.len() < stage || status.ready {
@@ -182,7 +182,7 @@ fn a_full_disk_fails_queries_until_there_is_space_again() {
         assert!(node.database.status().failure.is_some());
         node.set(&format!("article:during{expected}"), "title", "x");
         node.database.limit_file_size(u64::MAX);
-        eventually("the follower recovers", || wait(node.database.caught_up()).is_ok());
+        until("the follower recovers", || wait(node.database.caught_up()).is_ok());
         assert_eq!((&*node.select(COUNT), node.database.status().failure), (expected, None));
     };
     node.database.limit_file_size(300_000);

@@ -10,9 +10,10 @@ use std::{
     time::{Duration, Instant},
 };
 
+use numax_harness::until;
 use numax_sql::{Error, Query};
 
-use crate::common::{Node, database_files, eventually, wait};
+use crate::common::{Node, database_files, wait};
 
 const ENDLESS: &str = "WITH RECURSIVE n(i) AS (SELECT count(*) FROM articles UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n";
 
@@ -82,5 +83,5 @@ fn a_slow_query_does_not_stop_updates_and_the_log_counts_as_disk_use() {
     });
     assert!(on_disk > 20 << 20 && status.file_bytes > on_disk, "{on_disk} {status:?}");
     assert_eq!(status.quota_bytes(), status.file_bytes - (16 << 20));
-    eventually("the log is emptied without a further write", || node.database.status().file_bytes < 2 << 20);
+    until("the log is emptied without a further write", || node.database.status().file_bytes < 2 << 20);
 }

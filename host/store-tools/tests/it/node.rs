@@ -3,18 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use numax_crdt::{Key, NodeId};
-use numax_replica::{Draft, Engine, Replica, ReplicaConfig, engine_of};
+use numax_crdt::NodeId;
+use numax_replica::{Engine, Replica, ReplicaConfig, engine_of};
 use numax_store_tools::store::Store;
 use tempfile::TempDir;
 
-pub fn key(name: &str) -> Key {
-    Key::new(name.to_string()).unwrap()
-}
-
-pub fn run<T>(work: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(work)
-}
+pub use numax_fixture::{commit, key, run, send};
 
 pub struct Node {
     pub dir: TempDir,
@@ -60,9 +54,7 @@ impl Node {
 
     pub fn local(&self, name: &str) -> Option<Bytes> {
         let replica = self.open();
-        let mut draft = Draft::new(replica.reader(), 1);
-        draft.load_inline(true);
-        let found = draft.kv_get(name.as_bytes()).unwrap();
+        let found = numax_fixture::draft(&replica, 1).kv_get(name.as_bytes()).unwrap();
         run(replica.shutdown()).unwrap();
         found
     }
@@ -82,24 +74,4 @@ pub fn files(dir: &Path) -> Vec<PathBuf> {
         std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).collect();
     found.sort();
     found
-}
-
-pub fn commit(replica: &Replica, write: impl FnOnce(&mut Draft)) {
-    let mut draft = Draft::new(replica.reader(), 1);
-    draft.load_inline(true);
-    write(&mut draft);
-    run(replica.commit(draft.take())).unwrap();
-}
-
-/// Gives one replica everything that the other has and it lacks.
-pub fn send(from: &Replica, to: &Replica) {
-    let (mut cursor, vector) = (None, to.vector());
-    loop {
-        let page = from.batches_after(&vector, cursor, 1 << 20).unwrap();
-        run(to.ingest(page.batches)).unwrap();
-        match page.next {
-            Some(next) => cursor = Some(next),
-            None => return,
-        }
-    }
 }

@@ -12,8 +12,7 @@ use numax_store::{
     Engine, FsGenerations, Generations, KvBackend, KvError, Reserve, Room, Table, WriteBatch, for_each_row,
     open,
 };
-
-use crate::small_disk::SmallDisk;
+use numax_testing::SmallDisk;
 
 const MIB: u64 = 1 << 20;
 

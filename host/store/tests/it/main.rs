@@ -10,4 +10,3 @@ mod full_disk;
 mod generations;
 mod mem_crash;
 mod rewrite;
-mod small_disk;

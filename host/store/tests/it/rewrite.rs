@@ -12,8 +12,9 @@ use std::{
 use numax_store::{
     Engine, FsGenerations, Generations, KvBackend, KvError, Reserve, Room, Table, WriteBatch, mem::MemBackend,
 };
+use numax_testing::SmallDisk;
 
-use crate::{engines::contents, files::copy, small_disk::SmallDisk};
+use crate::{engines::contents, files::copy};
 
 /// Rows in files, and the same rows in memory to compare them with.
 struct Rows {

@@ -3,12 +3,10 @@
 use std::{cell::Cell, collections::BTreeSet, env, fs, path::Path, process::Command};
 
 use numax_replica::{OpenError, check_dir};
+use numax_testing::SmallDisk;
 use numax_upgrade::{KEPT, Options, Outcome, Progress, UpgradeError, migrate_datastore};
 
-use crate::{
-    small_disk::SmallDisk,
-    support::{OPTIONS, expected_rows, files, migrate, old, old_in, rows},
-};
+use crate::support::{OPTIONS, expected_rows, files, migrate, old, old_in, rows};
 
 /// Six phases and seven renames.
 const POINTS: u32 = 13;

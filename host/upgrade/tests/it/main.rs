@@ -5,6 +5,4 @@
 mod chain;
 mod damage;
 mod interrupted;
-#[path = "../../../store/tests/it/small_disk.rs"]
-mod small_disk;
 mod support;

@@ -1,9 +1,7 @@
 //! `/ready` on nodes that are revoked, full or behind, and what a stopping node says about its writes.
 
 use super::support::{GRANTS, Node, Reply, Site, guest, send, until};
-
-#[path = "../../../../store/tests/it/small_disk.rs"]
-mod small_disk;
+use numax_testing::SmallDisk;
 
 const REGISTER: &str = r#"{"family": "registers", "value": "text"}"#;
 const UNCONFIRMED: &str = "no peer has confirmed";
@@ -89,7 +87,7 @@ fn a_revoked_node_is_not_ready_and_refuses_replicated_writes() {
 
 #[test]
 fn a_node_is_not_ready_while_its_disk_is_full() {
-    let Some(disk) = small_disk::SmallDisk::new(64) else { return };
+    let Some(disk) = SmallDisk::new(64) else { return };
     let site = Site::new();
     let data = disk.path().join("data").display().to_string();
     let node = site.serve(&data, "");
@@ -104,7 +102,7 @@ fn a_node_is_not_ready_while_its_disk_is_full() {
 
 #[test]
 fn a_follower_whose_disk_is_full_of_files_recovers_when_they_are_deleted() {
-    let Some(disk) = small_disk::SmallDisk::new(48) else { return };
+    let Some(disk) = SmallDisk::new(48) else { return };
     let (site, data) = (Site::new(), disk.path().join("data"));
     let a = site.serve("a", "--listen 127.0.0.1:0");
     let mut b = site.serve(data.to_str().unwrap(), &format!("--peer {}", a.listener("cluster")));

@@ -1,15 +1,15 @@
-//! Nodes with an API, a raw HTTP client, and small modules.
+//! Nodes with an API, their requests, and small modules.
 
 use std::fs;
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
 use crate::guests::built::built;
 use crate::program::{Ended, Running, run_with};
+
+pub use numax_harness::http::{Reply, fetch, send};
+pub use numax_harness::until;
 
 pub const TOKEN: &str = "admin-token-for-tests";
 
@@ -115,62 +115,6 @@ pub fn form(parts: &[Part]) -> Vec<u8> {
         [head.as_bytes(), content, b"\r\n"].concat()
     };
     parts.iter().flat_map(part).chain(*b"--test-boundary--\r\n").collect()
-}
-
-pub fn fetch(url: &str, path: &str) -> Reply {
-    send(url, &format!("GET {path} HTTP/1.0\r\nhost: test\r\n\r\n"), &[])
-}
-
-pub fn send(url: &str, head: &str, body: &[u8]) -> Reply {
-    let mut stream = TcpStream::connect(url.trim_start_matches("http://")).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(300))).unwrap();
-    stream.write_all(&[head.as_bytes(), body].concat()).unwrap();
-    let mut response = String::new();
-    stream.read_to_string(&mut response).unwrap();
-    let (head, body) = response.split_once("\r\n\r\n").unwrap();
-    Reply { status: head[9..12].parse().unwrap(), head: head.to_owned(), body: body.to_owned() }
-}
-
-pub struct Reply {
-    pub status: u16,
-    pub head: String,
-    pub body: String,
-}
-
-impl Reply {
-    #[track_caller]
-    pub fn expect(self, status: u16, words: &str) -> Self {
-        assert!(
-            self.status == status && self.body.contains(words),
-            "expected {status} {words:?}, got {} {}",
-            self.status,
-            self.body
-        );
-        self
-    }
-
-    #[track_caller]
-    pub fn problem(self, status: u16, words: &str) {
-        let reply = self.expect(status, words);
-        assert!(
-            reply.head.contains("application/problem+json") && reply.json()["status"] == status,
-            "{}",
-            reply.head
-        );
-    }
-
-    pub fn json(&self) -> Value {
-        serde_json::from_str(&self.body).unwrap()
-    }
-}
-
-#[track_caller]
-pub fn until(what: &str, mut is_done: impl FnMut() -> bool) {
-    let began = Instant::now();
-    while !is_done() {
-        assert!(began.elapsed() < Duration::from_secs(300), "timed out waiting until {what}");
-        std::thread::sleep(Duration::from_millis(100));
-    }
 }
 
 /// The empty component, which can serve static files, and its SHA-256.

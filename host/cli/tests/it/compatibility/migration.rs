@@ -2,9 +2,10 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
+
+use numax_harness::until;
 
 use super::{fixture, unpack};
 use crate::files::{command, ok, start, tree};
@@ -204,12 +205,10 @@ fn nodes_that_had_not_converged_migrate_alone_and_then_merge() {
         nodes.push(node);
     }
     // Each of these increments depends on all old writes of its node.
-    let began = Instant::now();
     for name in ["a", "b", "c", "empty"] {
-        while !command(at, &format!("get later --data {name}")).out.trim_end().ends_with('3') {
-            assert!(began.elapsed() < Duration::from_secs(300), "{name} does not catch up");
-            std::thread::sleep(Duration::from_millis(200));
-        }
+        until(&format!("{name} has caught up"), || {
+            command(at, &format!("get later --data {name}")).out.trim_end().ends_with('3')
+        });
     }
     for node in &mut nodes {
         node.signal("TERM");

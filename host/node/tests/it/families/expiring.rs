@@ -1,12 +1,11 @@
 //! Expiring values: they merge across a partition, and the nodes remove them by themselves.
 
-use std::time::Duration;
-
 use numax_crdt::Kind;
+use numax_harness::nonblocking::eventually;
 use numax_replica::Keys;
 use serde_json::json;
 
-use super::{PATIENCE, Pair, Site, later};
+use super::{Pair, Site, later};
 
 /// The bytes of the rows under keys with this prefix.
 async fn stored(site: &Site, prefix: &str) -> u64 {
@@ -36,12 +35,10 @@ async fn both_sides_of_a_partition_count_and_what_has_expired_leaves_no_rows() {
     let read =
         json!([["expiring.get", "kept"], ["expiring.count", "kept", YEARS], ["expiring.get", "short:a"]]);
     pair.agree(read.clone(), json!(["b", 4, null])).await;
-    let removed = async {
-        while stored(&pair.a, "short:").await + stored(&pair.b, "short:").await > 0 {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    assert!(tokio::time::timeout(4 * PATIENCE, removed).await.is_ok(), "expired rows are still stored");
+    eventually("no expired row is stored", async || {
+        stored(&pair.a, "short:").await + stored(&pair.b, "short:").await == 0
+    })
+    .await;
     pair.agree(read, json!(["b", 4, null])).await;
     assert!(stored(&pair.a, "kept").await > 0);
     pair.end().await;

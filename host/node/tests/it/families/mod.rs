@@ -16,12 +16,12 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use numax_harness::PATIENCE;
+use numax_harness::nonblocking::{eventually, request, retry};
 use numax_net::ca::{self, IssueOptions};
 use numax_policy::Policy;
 use numax_runtime::{Engine, EngineConfig, HttpServer, Module, ModuleOptions, Runtime};
 use serde_json::{Value, json};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 use self::wire::Wire;
 use crate::built;
@@ -40,9 +40,6 @@ pub struct Site {
     node: Running,
     server: HttpServer,
 }
-
-/// How long nodes may take to agree. They need some milliseconds; a busy machine needs more.
-const PATIENCE: Duration = Duration::from_secs(30);
 
 impl Pair {
     pub async fn start() -> Self {
@@ -74,12 +71,8 @@ impl Pair {
 
     /// Waits until both nodes hold the same, down to the bytes.
     async fn settle(&self) {
-        let same = async {
-            while self.a.hash().await != self.b.hash().await {
-                tokio::time::sleep(Duration::from_millis(5)).await;
-            }
-        };
-        assert!(tokio::time::timeout(PATIENCE, same).await.is_ok(), "the nodes hold different states");
+        eventually("the nodes have the same state", async || self.a.hash().await == self.b.hash().await)
+            .await;
     }
 
     /// Waits until both nodes hold the same, and ends them.
@@ -109,32 +102,19 @@ impl Site {
             json!({ "call": name, "args": args })
         };
         let body = calls.as_array().unwrap().iter().map(call).collect::<Value>().to_string();
-        let head = "POST / HTTP/1.1\r\nhost: test\r\nconnection: close\r\ncontent-length:";
-        let mut stream = TcpStream::connect(self.server.local_addr()).await.unwrap();
-        stream.write_all(format!("{head} {}\r\n\r\n{body}", body.len()).as_bytes()).await.unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.unwrap();
-        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-        assert!(head.starts_with("HTTP/1.1 200 "), "{calls}: {answer}");
-        let answers: Vec<Value> = serde_json::from_str(body).unwrap();
+        let reply = request(self.server.local_addr(), "POST /", &body).await;
+        assert_eq!(reply.status, 200, "{calls}: {reply}");
+        let answers: Vec<Value> = serde_json::from_str(&reply.body).unwrap();
         answers.into_iter().map(|answer| answer.get("gives").cloned().unwrap_or(answer)).collect()
     }
 
     /// Waits until the guest answers so.
     pub async fn comes(&self, calls: &Value, answers: &Value) {
-        let mut last = Value::Null;
-        let same = async {
-            loop {
-                last = self.tell(calls.clone()).await;
-                if last == *answers {
-                    return;
-                }
-                tokio::time::sleep(Duration::from_millis(5)).await;
-            }
+        let attempt = async || {
+            let given = self.tell(calls.clone()).await;
+            if given == *answers { Ok(()) } else { Err(format!("{calls} gives {given}, and not {answers}")) }
         };
-        if tokio::time::timeout(PATIENCE, same).await.is_err() {
-            panic!("{calls} gives {last}, and not {answers}");
-        }
+        retry(PATIENCE, attempt).await.unwrap();
     }
 
     async fn hash(&self) -> [u8; 32] {

@@ -1,9 +1,11 @@
 //! Nodes that trust one key, and releases of the module `app` for them.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
+use numax_harness::PATIENCE;
+use numax_harness::nonblocking::{request, retry};
 use numax_introspect::{
     NodeState, Problem, Publication, ReleaseControl, ReleaseProgress, RuntimeIntrospection, Upload, Uploaded,
 };
@@ -12,7 +14,6 @@ use numax_net::ca::{self, IssueOptions};
 use numax_node::Modules;
 use numax_node::config::ModuleConfig;
 use numax_releases::{Action, Content, Hash, Record, Statement};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::built::built;
 use crate::world::{Running, World};
@@ -173,28 +174,12 @@ impl Member {
 
     /// The label of the version that serves requests.
     pub async fn label(&self) -> String {
-        let mut stream =
-            tokio::net::TcpStream::connect(self.modules.listening().await.unwrap()).await.unwrap();
-        stream
-            .write_all(b"GET /version.txt HTTP/1.1\r\nhost: test\r\nconnection: close\r\n\r\n")
-            .await
-            .unwrap();
-        let mut response = String::new();
-        stream.read_to_string(&mut response).await.unwrap();
-        response.split_once("\r\n\r\n").unwrap().1.to_owned()
+        request(self.modules.listening().await.unwrap(), "GET /version.txt", "").await.body
     }
 
     pub async fn until(&self, what: &str, is_true: impl AsyncFn(&Self) -> bool) {
-        let began = Instant::now();
-        while !is_true(self).await {
-            assert!(
-                began.elapsed() < Duration::from_secs(90),
-                "never {what}: {:?}\n{}",
-                self.progress(),
-                self.troubles()
-            );
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        let waited = retry(PATIENCE, async || is_true(self).await.then_some(()).ok_or(what)).await;
+        assert!(waited.is_ok(), "never {what}: {:?}\n{}", self.progress(), self.troubles());
     }
 
     pub async fn follows(&self, record: &Record) {

@@ -4,13 +4,13 @@ use super::client::{Connection, UPGRADE, open};
 use crate::client::get;
 use crate::families::{FAMILIES, tell, told};
 use crate::guests::Guest;
-use crate::node::{Elsewhere, Node, engine, key, load_with, soon};
+use crate::node::{Elsewhere, Node, engine, key, load_with};
 use crate::server::{Server, serve};
 use crate::sql::{ENDLESS, NOTES, module, write_notes};
+use numax_harness::nonblocking::until;
 use numax_runtime::{Module, ModuleOptions};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
-use std::time::Duration;
 
 const TITLES: &str = "SELECT title FROM notes WHERE id = 'a'";
 
@@ -42,12 +42,7 @@ async fn a_client_gets_the_result_and_then_each_different_one() {
         let query_time = server.runtime.tables_status("live-sql").unwrap().query_time;
         let runs = query_time.count();
         write_notes(&node, ["b"], "other").await;
-        soon("another run", async {
-            while query_time.count() == runs {
-                tokio::time::sleep(Duration::from_millis(5)).await;
-            }
-        })
-        .await;
+        until("the query has run again", || query_time.count() != runs).await;
         write_notes(&node, ["a"], "second").await;
         assert_eq!(client.event().await, title("second"));
         node.write(|draft| draft.map_remove(&key("note:a"), b"title").unwrap()).await;

@@ -11,8 +11,8 @@ use crate::guests::Guest;
 use crate::logs;
 use crate::node::{Node, OPEN, load, soon};
 use crate::server::{Server, serve};
+use numax_harness::nonblocking::until;
 use numax_runtime::Module;
-use std::time::Duration;
 use tokio::task::JoinHandle;
 
 const GRANTS: &str = "locks = true\nclaims = ['*']\ndocs = ['*']\nmessaging.publish = ['>']\n";
@@ -49,12 +49,7 @@ async fn finish(request: JoinHandle<Answer>) -> Answer {
 }
 
 async fn logged(module: &str, text: &str) {
-    soon(text, async {
-        while !logs::of(module).iter().any(|line| line.contains(text)) {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    })
-    .await;
+    until(text, || logs::of(module).iter().any(|line| line.contains(text))).await;
 }
 
 async fn increment(node: &Node, counter: &str) {

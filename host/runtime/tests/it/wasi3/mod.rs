@@ -9,13 +9,13 @@ mod services;
 mod spin;
 
 use crate::guests::Guest;
-use crate::node::{Node, OPEN, engine, policy, soon};
+use crate::node::{Node, OPEN, engine, policy};
 use crate::server::{Server, serve};
 use crate::{built, compat, logs};
+use numax_harness::nonblocking::until;
 use numax_runtime::{Engine, Module, ModuleOptions};
 use std::path::PathBuf;
 use std::sync::LazyLock;
-use std::time::Duration;
 use wit_bindgen_core::wit_parser::Resolve;
 
 static GUESTS: LazyLock<PathBuf> = LazyLock::new(|| {
@@ -74,15 +74,6 @@ fn load_service(name: &str, policy_text: &str) -> Module {
 /// Serves the service with these lines added to its policy.
 async fn service(node: &Node, name: &str, lines: &str) -> Server {
     serve(node, load_service(name, &format!("{OPEN}{lines}"))).await
-}
-
-async fn until(what: &str, condition: impl Fn() -> bool) {
-    soon(what, async {
-        while !condition() {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    })
-    .await;
 }
 
 async fn logged(module: &str, text: &str) {
