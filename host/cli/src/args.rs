@@ -405,6 +405,9 @@ pub(crate) enum Command {
         /// Cache directory for compiled code
         cache: Option<PathBuf>,
     },
+    /// Run the nodes of an SDK's unit tests, for requests on standard input
+    #[command(hide = true)]
+    TestHost,
 }
 
 #[cfg(test)]

@@ -97,6 +97,8 @@ pub fn main() -> ExitCode {
         Command::Compile { memory, cache } => numax_runtime::compile_for_parent(memory, cache.as_deref())
             .inspect_err(|why| commands::print(why))
             .map_err(exit::Failure::failed),
+        Command::TestHost => numax_test_host::serve(std::io::stdin().lock(), std::io::stdout().lock())
+            .map_err(|error| exit::Failure::failed(format!("the test host has stopped: {error}"))),
         Command::Man { out } => commands::manual::man(out.as_deref()),
     };
     logging::end();
