@@ -29,7 +29,7 @@ func OnceFor(key string, remember time.Duration) (bool, error) {
 
 // LockHere holds the lock of this name until the turn ends: who reads, decides and writes takes it first. Other nodes are not
 // asked. ErrUnavailable after 10 s, and when two wait for each other. A turn holds at most 100 locks; one more is
-// ErrInvalid.
+// ErrInvalid. Waiting for a timer, a body or a response under the lock stops the guest, and rolls the turn back.
 func LockHere(name string) error { return numax_runtime_turn.LockHere(name) }
 
 // Commit ends the turn and begins another.

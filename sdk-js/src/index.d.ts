@@ -410,7 +410,7 @@ export const turn: {
   /**
    * Holds the lock of this name until the turn ends: who reads, decides and writes takes it first. Other nodes are not asked.
    * `unavailable` after 10 s, and when two wait for each other. A turn holds at most 100 locks; one more is `invalid`.
-   * Waiting for a timer or a `fetch` ends the turn, and so releases the lock.
+   * Waiting for a timer, a body or a `fetch` under the lock stops the handler, and rolls the turn back.
    */
   lockHere(name: string): void;
   /** Ends the turn and begins another. */

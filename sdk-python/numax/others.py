@@ -49,7 +49,8 @@ class turn:  # noqa: N801
     @staticmethod
     def lock_here(name: str) -> None:
         """Holds the lock of this name until the turn ends: who reads, decides and writes takes it first. Other nodes are not asked.
-        `Unavailable` after 10 s, and when two wait for each other. A turn holds at most 100 locks; one more is `Invalid`."""
+        `Unavailable` after 10 s, and when two wait for each other. A turn holds at most 100 locks; one more is `Invalid`.
+        Waiting for a timer, a body or a `fetch` under the lock stops the handler, and rolls the turn back."""
         call(_host.turn.lock_here, text(name, "the name of a lock"))
 
     @staticmethod

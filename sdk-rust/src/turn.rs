@@ -93,6 +93,7 @@ pub fn once_for(key: impl AsRef<str>, remember: Duration) -> Result<bool> {
 
 /// Waits until no other turn of this module on this node holds the lock of this name, and holds it until the turn ends: to
 /// read, decide and write with nobody in between. Other nodes are not asked.
+/// Waiting for a timer, a body or a response under the lock stops the guest, and rolls the turn back.
 ///
 /// # Errors
 /// `Unavailable` after 10 s, and when two wait for each other. `Invalid` for more than 100 locks in one turn.

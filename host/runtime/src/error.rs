@@ -378,9 +378,9 @@ pub enum RunError {
     /// What the guest wrote could not be committed. The guest did not run on.
     #[error("the commit failed: {0}")]
     Commit(String),
-    /// A commit point would have released a cluster lock in the middle of a handler.
+    /// A commit point would have released a lock in the middle of a handler.
     #[error(
-        "the guest {action} while it held a cluster lock ({call}), which would have released the lock; the turn is rolled back. \
+        "the guest {action} while it held a lock ({call}), which would have released the lock; the turn is rolled back. \
          Read the request's body first, and make such calls before the lock or after `turn.commit`. To call another service \
          only if the turn commits, enqueue a job"
     )]

@@ -61,7 +61,7 @@ pub(crate) struct Outputs {
     pub(crate) bodies: HashMap<u32, Arc<Tags>>,
     /// Standard streams, which are no commit points. Numbers are reused, so one leaves when its stream is dropped.
     pub(crate) stdio: HashSet<u32>,
-    /// The streams of response bodies, if the module may take cluster locks. Writing to them may end a locked turn.
+    /// The streams of response bodies. Writing to them may end a locked turn.
     pub(crate) responses: HashSet<u32>,
     /// Memory for heads that it builds, by their place.
     pub(crate) heads: HashMap<u32, Reservation>,
@@ -107,18 +107,6 @@ impl Outputs {
         self.open.remove(&handle);
         self.connected.remove(&handle);
         self.files.remove(&handle);
-    }
-}
-
-impl Data {
-    /// Warns if the turn holds a lock that the coming commit releases in the middle of a handler.
-    pub(crate) fn warn_of_released_lock(&self, action: &str) {
-        if self.session.named_locks() > 0 && !self.session.holds_cluster_lock() {
-            self.session.grant().warn_once(&format!(
-                "a lock was released inside the handler: the handler {action}, which ends the turn; \
-                 take the lock after that step, or commit the turn before it"
-            ));
-        }
     }
 }
 

@@ -10,7 +10,6 @@ use crate::instance::{Data, Direct};
 use crate::wasi::WAITING;
 use http::HeaderMap;
 use http::header::CONTENT_LENGTH;
-use numax_policy::Capability;
 use std::time::Duration;
 use tokio::time::timeout;
 use wasmtime::component::{Resource, ResourceType};
@@ -90,7 +89,7 @@ fn bodies(l: &mut Wraps<'_>) -> Result<()> {
             let tags =
                 d.outputs.bodies.get(&body.rep()).ok_or_else(|| format_err!("a body without a gate"))?;
             let (tags, gate) = (tags.clone(), d.session.gate().clone());
-            if tags.is_response() && d.session.grant().policy().allows(Capability::Locks, "") {
+            if tags.is_response() {
                 d.outputs.responses.insert(stream.rep());
             }
             let slot = d.table.get_mut(stream)?;

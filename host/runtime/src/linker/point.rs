@@ -10,10 +10,10 @@ pub(crate) struct Wraps<'a> {
     pub(crate) points: Vec<(&'static str, &'static str)>,
 }
 
-/// Runs before a commit point in the middle of a handler, which releases the turn's locks. It warns of a local lock.
+/// Runs before a commit point in the middle of a handler, which would release the turn's locks.
 ///
 /// # Errors
-/// If the turn holds a cluster lock.
+/// If the guest relies on a lock.
 pub(crate) fn check_locks(data: &mut Data, interface: &str, function: &str) -> Result<(), RunError> {
     let action = match interface.split_once('/').map_or(interface, |(package, _)| package) {
         _ if function.starts_with("[method]input-stream.") => "read a body, a file or a socket",
@@ -21,13 +21,8 @@ pub(crate) fn check_locks(data: &mut Data, interface: &str, function: &str) -> R
         _ if interface == "wasi:http/outgoing-handler" => "sent an HTTP request",
         "wasi:filesystem" => "changed a file",
         "wasi:sockets" => "used the network",
-        // Without cluster locks, these streams are not told from those of the response.
-        _ => {
-            let call = format!("{interface}#{function}");
-            return data.session.forbid_under_lock("wrote to a request, a file or a socket", &call);
-        }
+        _ => "wrote to a request, a file or a socket",
     };
-    data.warn_of_released_lock(action);
     data.session.forbid_under_lock(action, &format!("{interface}#{function}"))
 }
 
@@ -38,7 +33,7 @@ pub(crate) fn check_locks(data: &mut Data, interface: &str, function: &str) -> R
 /// ```
 /// A function that is synchronous in WASI may be linked like this too; for the guest nothing changes. An optional
 /// `unless` condition says when the call is no commit point. A `responds` condition after it says when the call sends the response
-/// or ends the guest, and so may end a turn that holds a cluster lock.
+/// or ends the guest, and so may end a turn that holds a lock.
 macro_rules! point {
     ($linker:ident, $interface:literal, $function:literal, |$data:ident $(, $arg:ident : $ty:ty)*| $body:expr) => {
         point!($linker, $interface, $function, unless false, |$data $(, $arg: $ty)*| $body)
@@ -50,7 +45,7 @@ macro_rules! point {
         $linker.points.push(($interface, $function));
         $crate::linker::wrap::wrap!($linker.linker, $interface, $function, |$data $(, $arg: $ty)*| {
             if !$exempt {
-                if $data.session.named_locks() > 0 && !$responds {
+                if $data.session.is_in_locked_section() && !$responds {
                     $crate::linker::point::check_locks($data, $interface, $function)?;
                 }
                 $data.session.commit().await?;

@@ -240,8 +240,9 @@ impl Instance {
             }
             called = "on-remote-op";
             for (family, key, kind, node) in &ops {
-                // These calls share a turn, but a cluster lock ends with the call that took it.
-                if store.data().session.holds_cluster_lock() {
+                // These calls share a turn, but a lock ends with the call that took it.
+                let session = &store.data().session;
+                if session.holds_cluster_lock() || session.is_in_locked_section() {
                     store.data_mut().session.commit().await?;
                 }
                 if let Some(export) = &self.remote_op

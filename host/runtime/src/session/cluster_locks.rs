@@ -36,10 +36,6 @@ const LOCKS: &str = "__nx/locks/";
 pub(super) struct ClusterLocks {
     /// The turn's share of each hold. There are none outside a cluster.
     shares: BTreeMap<Exclusive, Option<Box<dyn ClusterHold>>>,
-    /// Set by a rollback and by a returned response. Any commit point may then end the turn.
-    is_over: bool,
-    /// How many HTTP requests the guest had started when it took the locks.
-    requests: u64,
     grant: Arc<ModuleGrant>,
     since: Instant,
     _span: Span,
@@ -201,14 +197,7 @@ impl Session {
         }
         let locks = self.cluster_locks.get_or_insert_with(|| {
             let (since, _span) = (Instant::now(), Span::child("hold"));
-            Box::new(ClusterLocks {
-                shares: BTreeMap::new(),
-                is_over: true,
-                requests: 0,
-                grant,
-                since,
-                _span,
-            })
+            Box::new(ClusterLocks { shares: BTreeMap::new(), grant, since, _span })
         });
         locks.shares.insert(lock, share);
         Ok(())
@@ -216,13 +205,11 @@ impl Session {
 
     /// Ends a call. One that has failed gives up the names that it took.
     fn keep_if_ok<T>(&mut self, taken: Taken, result: Result<T, SessionError>) -> Result<T, SessionError> {
-        let Some(locks) = &mut self.cluster_locks else { return result };
         if result.is_ok() {
-            if std::mem::take(&mut locks.is_over) {
-                locks.requests = self.gate.requests();
-            }
+            self.enter_locked_section();
             return result;
         }
+        let Some(locks) = &mut self.cluster_locks else { return result };
         for (lock, had_local) in taken {
             locks.shares.remove(&lock);
             if !had_local {
@@ -240,43 +227,8 @@ impl Session {
         self.cluster_locks.is_some()
     }
 
-    /// Notes that the guest no longer relies on its cluster locks, so that any commit point may end the turn.
-    pub(crate) fn leave_locked_section(&mut self) {
-        if let Some(locks) = &mut self.cluster_locks {
-            locks.is_over = true;
-        }
-    }
-
-    /// Called before a commit point that the guest may not know to be one. `action` completes "the guest …".
-    ///
-    /// # Errors
-    /// If that would release a cluster lock. The turn is then rolled back, and the guest must be stopped.
-    pub(crate) fn forbid_under_lock(&mut self, action: &'static str, call: &str) -> Result<(), RunError> {
-        if self.cluster_locks.as_ref().is_none_or(|locks| locks.is_over) {
-            return Ok(());
-        }
-        self.grant.lock_metrics().interrupted.add(1);
-        self.rollback();
-        self.lost = Some(Lost::Lock);
-        self.cluster_locks = None;
-        self.locks.clear();
-        Err(RunError::LockInterrupted { action, call: call.to_owned() })
-    }
-
-    /// Stops a WASI 0.3 guest that has started an HTTP request under its locks. The request would leave after this commit, which
-    /// may come from another task than the one that waits for the response.
-    pub(crate) fn forbid_requests_under_lock(&mut self) -> Result<(), RunError> {
-        match &self.cluster_locks {
-            Some(locks) if locks.requests != self.gate.requests() => {
-                self.forbid_under_lock("sent an HTTP request", "wasi:http/client#send")
-            }
-            _ => Ok(()),
-        }
-    }
-
     /// Commits a turn that holds cluster locks, and waits until a majority has confirmed their holds.
     pub(super) async fn commit_locked(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
-        self.forbid_requests_under_lock()?;
         let (confirmations, finished) = oneshot::channel();
         let ending = self.cluster_locks.take().map(|locks| Ending { locks, confirmations });
         self.commit_batch(held, ending).await?;

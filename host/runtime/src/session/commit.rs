@@ -50,6 +50,8 @@ impl Session {
     /// The same; `held` is kept, like the turn's locks, until others see the batch. A client that hangs up ends this call and not the
     /// commit: whoever got a lock then would read what was there before.
     pub(crate) async fn commit_holding(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
+        self.forbid_requests_under_lock()?;
+        self.leave_locked_section();
         if self.discards_writes {
             self.rollback();
         }

@@ -95,13 +95,14 @@ impl Session {
     pub async fn lock(&mut self, name: String) -> Result<(), SessionError> {
         fits("name", name.len(), numax_crdt::limits::MAX_KEY)?;
         let lock = Exclusive::lock(self.grant.identity(), &name);
-        if self.locks.contains_key(&lock) {
-            return Ok(());
+        if !self.locks.contains_key(&lock) {
+            if self.named_locks() >= MAX_LOCKS {
+                return Err(SessionError::Invalid(format!("more than {MAX_LOCKS} locks in one turn")));
+            }
+            self.take(lock, &name).await?;
         }
-        if self.named_locks() >= MAX_LOCKS {
-            return Err(SessionError::Invalid(format!("more than {MAX_LOCKS} locks in one turn")));
-        }
-        self.take(lock, &name).await
+        self.enter_locked_section();
+        Ok(())
     }
 
     async fn take(&mut self, lock: Exclusive, name: &str) -> Result<(), SessionError> {
@@ -124,7 +125,7 @@ impl Session {
     }
 
     /// How many locks its guest has taken.
-    pub(crate) fn named_locks(&self) -> usize {
+    pub(super) fn named_locks(&self) -> usize {
         self.locks.keys().filter(|lock| matches!(lock, Exclusive::Lock { .. })).count()
     }
 

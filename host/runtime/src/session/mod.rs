@@ -13,6 +13,7 @@ mod commit;
 mod holding;
 mod jobs;
 pub(crate) mod live;
+mod locked_section;
 mod memory;
 mod native;
 mod node_state;
@@ -62,7 +63,7 @@ enum Lost {
     Commit,
     #[error("the module had no memory left for a document that it edited; the turn is rolled back")]
     NoMemory,
-    #[error("a commit point would have released a cluster lock; the turn is rolled back")]
+    #[error("a commit point would have released a lock; the turn is rolled back")]
     Lock,
     #[error("a cluster lock was released by force; the turn is rolled back")]
     Released,
@@ -97,6 +98,7 @@ pub struct Session {
     cluster_locks: Option<Box<cluster_locks::ClusterLocks>>,
     /// What the turn has locked.
     locks: BTreeMap<Exclusive, Option<OwnedSemaphorePermit>>,
+    locked_section: Option<locked_section::LockedSection>,
     /// There while `lifecycle.init` runs.
     registrations: Option<Registrations>,
     /// The `live` calls of the current request.
@@ -156,6 +158,7 @@ impl Session {
             jobs: jobs::TurnJobs::default(),
             cluster_locks: None,
             locks: BTreeMap::new(),
+            locked_section: None,
             registrations: None,
             live: live::PlanSlot::default(),
             discards_writes: false,

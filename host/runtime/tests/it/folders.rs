@@ -78,15 +78,13 @@ async fn folders_are_nested_only_so_deep_by_making_or_by_moving() {
 }
 
 #[tokio::test]
-async fn a_lock_that_ends_by_reading_is_told_of() {
+async fn reading_a_file_under_a_lock_stops_the_guest() {
     let (node, (_root, grants)) = (Node::new(), folders());
     let server = outside(&node, "folders-lock", &grants).await;
-    let told =
-        || crate::logs::of("folders-lock").concat().matches("a lock was released inside the handler").count();
-    does(&server, "read /ro/file\nlock").await;
-    assert_eq!(told(), 0);
-    does(&server, "lock\nread /ro/file\nlock\nread /ro/file").await;
-    assert_eq!(told(), 1);
+    assert_eq!(does(&server, "read /ro/file\nlock").await, "ok");
+    does(&server, "lock\ncount\nread /ro/file").await;
+    assert!(crate::logs::of("folders-lock").concat().contains("while it held a lock"));
+    assert_eq!(node.counter("a"), 0);
 }
 
 #[tokio::test]

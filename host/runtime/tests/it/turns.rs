@@ -391,15 +391,13 @@ async fn an_exit_in_a_handler_is_called_that() {
 }
 
 #[tokio::test]
-async fn a_lock_that_a_wait_releases_is_logged_once() {
+async fn a_wait_under_a_local_lock_stops_the_guest_and_a_response_does_not() {
     let node = Node::new();
     let server = turns(&node, "turns-released").await;
-    let warnings = || logs::of("turns-released").concat().matches("a lock was released").count();
-    for (path, expected) in
-        [("/lock-respond", 0), ("/lock-commit-sleep", 0), ("/lock-sleep", 1), ("/lock-sleep", 1)]
-    {
+    assert_eq!(get(server.addr(), "/lock-sleep").await.status(), 500);
+    assert!(logs::of("turns-released").concat().contains("while it held a lock"));
+    for path in ["/lock-respond", "/lock-commit-sleep"] {
         assert_eq!(get(server.addr(), path).await.text(), "done");
-        assert_eq!(warnings(), expected, "{path}");
     }
 }
 
@@ -427,5 +425,5 @@ crate::wasi3::with_wasi_03! {
     open_turns_on_one_key_are_added_and_not_seen_by_others
     a_body_of_another_length_than_announced_is_told_with_its_module
     an_exit_in_a_handler_is_called_that
-    a_lock_that_a_wait_releases_is_logged_once
+    a_wait_under_a_local_lock_stops_the_guest_and_a_response_does_not
 }

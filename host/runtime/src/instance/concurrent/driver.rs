@@ -44,9 +44,6 @@ where
         match event {
             Event::Job(job) => job.run(data).await?,
             Event::Idle => {
-                if !data.concurrent.has_responded {
-                    data.warn_of_released_lock("waited for a timer, a body or a response");
-                }
                 data.session.forbid_requests_under_lock()?;
                 data.session
                     .forbid_under_lock("waited for a timer, a body or a response", "an await of WASI 0.3")?;

@@ -19,6 +19,4 @@ pub(crate) struct Concurrent {
     task_memory: Vec<numax_limits::Reservation>,
     /// The streams that `consume-body` has given out.
     pub(crate) received_bodies: Vec<wasmtime::component::StreamAny>,
-    /// Whether the current request's handler has returned its response.
-    pub(crate) has_responded: bool,
 }

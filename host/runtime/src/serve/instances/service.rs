@@ -36,7 +36,6 @@ pub(super) async fn call(
     timeout: Duration,
 ) -> Result<bool> {
     let request = incoming(store.data_mut(), request, client)?;
-    store.data_mut().concurrent.has_responded = false;
     drive(store, move |accessor| {
         Box::pin(async move {
             let response = service.wasi_http_handler().call_handle(accessor, request).await?;
@@ -103,7 +102,6 @@ fn take(
     mut source: watch::Receiver<Source>,
 ) -> Result<GuestResponse> {
     let data = store.data_mut();
-    data.concurrent.has_responded = true;
     data.session.forbid_requests_under_lock()?;
     data.session.leave_locked_section();
     let response = match response {

@@ -102,7 +102,7 @@ async fn a_commit_point_under_a_lock_fails_the_attempt_and_suggests_a_job() {
     let node = Node::new();
     let worker = Worker::new(&node, "jobs-locked", &policy(""));
     let error = reason(worker.run("lock=a;incr=no;hang").await);
-    assert!(error.contains("held a cluster lock") && error.contains("enqueue a job"), "{error}");
+    assert!(error.contains("held a lock") && error.contains("enqueue a job"), "{error}");
     assert_eq!(node.counter("no"), 0);
 }
 

@@ -1,4 +1,4 @@
-//! What may end a turn that holds a cluster lock.
+//! What may end a turn that holds a lock.
 
 use super::{module, policy, run, server};
 use crate::client::{Client, get};
@@ -7,7 +7,7 @@ use crate::server::serve;
 use crate::{commands, handlers, logs};
 use numax_runtime::RunError;
 
-const STOPPED: &str = "while it held a cluster lock";
+const STOPPED: &str = "while it held a lock";
 
 #[tokio::test]
 async fn any_other_commit_point_stops_the_guest_also_on_a_single_node() {
@@ -24,7 +24,7 @@ async fn any_other_commit_point_stops_the_guest_also_on_a_single_node() {
         false => steps.extend([("read", "read a body"), ("upload", "wrote to a request")]),
     }
     for (step, action) in &steps {
-        for lock in ["lock=a", "once=k", "lock=a;rollback;lock=a"] {
+        for lock in ["lock=a", "once=k", "lock=a;rollback;lock=a", "here=a", "here=a;rollback;here=a"] {
             let mut client = Client::connect(server.addr()).await;
             client.begin("POST", &format!("/200?{lock};incr=n;{step};incr=n")).await;
             assert_eq!(soon(step, client.head()).await.unwrap().status, 500, "{lock};{step}");
@@ -33,7 +33,7 @@ async fn any_other_commit_point_stops_the_guest_also_on_a_single_node() {
         assert!([action, STOPPED, "body first"].iter().all(|words| line.contains(*words)), "{line}");
     }
     assert!(node.pending().await.is_empty());
-    assert_eq!(module.grant().lock_metrics().interrupted.get(), 3 * steps.len() as u64);
+    assert_eq!(module.grant().lock_metrics().interrupted.get(), 5 * steps.len() as u64);
     assert_eq!(run(&server, "lock=a;once=k").await, "true");
 }
 
@@ -48,7 +48,8 @@ async fn a_guest_may_wait_before_the_lock_and_after_commit_or_rollback() {
         cluster.take(),
         ["share a", "finish+batch a", "share a", "finish a", "share a", "finish+batch a"]
     );
-    assert!(!logs::of("locks-allowed").concat().contains("a lock was released"));
+    run(&server, "read;here=a;incr=x;commit;sleep;here=a;incr=y;rollback;fetch;here=a;incr=z").await;
+    assert_eq!(node.batches(2).await, [["x+1"], ["z+1"]]);
 }
 
 #[tokio::test]
