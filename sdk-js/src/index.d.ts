@@ -481,7 +481,7 @@ export const env: Readonly<Record<string, string | undefined>>;
 /** The words after `--` in `numax run`. The policy needs `args = true`. */
 export function args(): string[];
 
-/** The standard input of `numax run`. Each method reads it to its end. It is empty unless the policy has `stdin = true`. */
+/** The standard input of `numax run`. Each method reads it to its end. That stops the command unless the policy has `stdin = true`. */
 export const stdin: {
   bytes(): Uint8Array;
   /** Decoded as UTF-8. */

@@ -28,17 +28,14 @@ fn gets_only_what_is_granted(folder: &Path, flags: &[&str]) {
     grant(folder, "stdin = true");
     assert_eq!(echo(folder, flags, &input).expect(3, &["was given arguments", "args = true"]).out, "");
     grant(folder, "args = true");
-    assert_eq!(echo(folder, flags, &input).expect(0, &[]).out, ECHOED);
+    assert_eq!(echo(folder, flags, &input).expect(3, &["denied", "stdin = true"]).out, ECHOED);
     grant(folder, "args = true\nstdin = true");
     assert!(echo(folder, flags, &input).expect(0, &[]).out == format!("{ECHOED}{input}"));
 }
 
 #[test]
 fn a_command_gets_what_its_policy_grants() {
-    let folder = tempfile::tempdir().unwrap();
-    gets_only_what_is_granted(folder.path(), &[]);
-    grant(folder.path(), "args = true");
-    echo(folder.path(), &[], "lost").expect(0, &["add stdin = true"]);
+    gets_only_what_is_granted(tempfile::tempdir().unwrap().path(), &[]);
 }
 
 #[test]
@@ -64,7 +61,7 @@ fn so_does_one_on_a_running_node() {
 fn arguments_need_exactly_one_command() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    grant(folder, "args = true\nenv = ['*']");
+    grant(folder, "args = true\nenv = ['*']\nstdin = true");
     fs::copy(built().join("server.wasm"), folder.join("server.wasm")).unwrap();
     fs::copy(folder.join("app.wasm"), folder.join("other.wasm")).unwrap();
     run(folder, &["run", "server.wasm", "--", "a"]).expect(2, &["no module is one"]);
@@ -78,14 +75,14 @@ fn arguments_need_exactly_one_command() {
 fn modules_on_both_sides_of_the_dashes_run_unless_arguments_are_granted() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    grant(folder, "env = ['*']");
+    grant(folder, "env = ['*']\nstdin = true");
     fs::copy(folder.join("app.wasm"), folder.join("b.wasm")).unwrap();
     fs::copy(folder.join("app.policy.toml"), folder.join("b.policy.toml")).unwrap();
     let both = ["run", "--env", "ARGUMENTS=echo", "app.wasm", "--", "b.wasm"];
     let warning = "are run as modules";
     assert_eq!(run(folder, &both).expect(0, &[warning]).out.matches("echo").count(), 2);
     run(folder, &["run", "app.wasm", "--", "echo", "b.wasm"]).expect(3, &["args = true"]);
-    grant(folder, "args = true\nenv = ['*']");
+    grant(folder, "args = true\nenv = ['*']\nstdin = true");
     let ended = run(folder, &both).expect(0, &[]);
     assert!(ended.out.matches("echo").count() == 1 && !ended.err.contains(warning), "{}", ended.err);
     grant(folder, "args = yes");

@@ -27,7 +27,7 @@ pub(super) const WASI: &[Interface] = &[
     Interface {
         name: "wasi:cli/stdin",
         version: "0.2.12",
-        functions: &[f("get-stdin", Harmless, Empty("without `stdin`, an empty input"))],
+        functions: &[f("get-stdin", Harmless, Empty("without `stdin`, a read stops the guest"))],
     },
     Interface {
         name: "wasi:cli/stdout",

@@ -39,7 +39,7 @@ pub const INTERFACES: &[Interface] = &[
     ),
     wasi("wasi:cli/exit", &[f("exit", Point, EXIT), f("exit-with-code", Point, EXIT)]),
     wasi("wasi:cli/types", &[]),
-    wasi("wasi:cli/stdin", harmless!(Empty("without `stdin`, an empty input") => "read-via-stream")),
+    wasi("wasi:cli/stdin", harmless!(Empty("without `stdin`, a read stops the guest") => "read-via-stream")),
     wasi("wasi:cli/stdout", harmless!(LOG => "write-via-stream")),
     wasi("wasi:cli/stderr", harmless!(LOG => "write-via-stream")),
     wasi("wasi:cli/terminal-input", &[]),

@@ -52,9 +52,8 @@ pub(super) fn new_store(
     let errors = LineLog::new(grant.clone(), "stderr");
     let is_command = !matches!(stdio, Stdio::Log);
     let mut context = wasi::context(grant, stdio, &errors, deterministic.as_ref());
-    if is_command {
-        module.stdin().connect(&mut context, grant);
-    }
+    let stdin = if is_command { module.stdin() } else { &wasi::Stdin::Empty };
+    stdin.connect(&mut context, grant.policy());
     context.envs(module.env()).args(module.args());
     let sockets = Sockets::new(&network, &mut context);
     let mut context = context.build();

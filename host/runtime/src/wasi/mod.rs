@@ -9,7 +9,7 @@
 //! | outgoing HTTP | `HTTP-request-denied` |
 //! | random | the secure generator traps (it has no error, and a weak number in its place would be worse); the insecure one and the seed for hash tables need no grant |
 //! | clocks | stand still at zero; waiting for one traps. Standard libraries read clocks without being asked to, so reading must work; a wait that never ends must not |
-//! | standard input | empty |
+//! | standard input | a read stops the guest |
 //! | standard output and error | granted: to the log |
 
 mod async_writer;

@@ -1,9 +1,9 @@
 //! The standard input of a command.
 
-use crate::grant::ModuleGrant;
+use crate::error::RunError;
 use bytes::Bytes;
+use numax_policy::Policy;
 use std::pin::Pin;
-use std::sync::{Arc, Once};
 use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, ReadBuf};
 use wasmtime_wasi::WasiCtxBuilder;
@@ -11,7 +11,7 @@ use wasmtime_wasi::cli::{IsTerminal, StdinStream};
 use wasmtime_wasi::p2::pipe::MemoryInputPipe;
 use wasmtime_wasi::p2::{InputStream, Pollable, StreamError, StreamResult};
 
-/// What is offered to a command as standard input. It reads nothing of it unless its policy has `stdin = true`.
+/// What is offered to a command as standard input. A read stops the guest unless its policy has `stdin = true`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Stdin {
     /// Nothing.
@@ -24,36 +24,24 @@ pub enum Stdin {
 }
 
 impl Stdin {
-    pub(crate) fn connect(&self, context: &mut WasiCtxBuilder, grant: &Arc<ModuleGrant>) {
+    pub(crate) fn connect(&self, context: &mut WasiCtxBuilder, policy: &Policy) {
         match self {
+            _ if !policy.stdin() => context.stdin(Denied),
             Stdin::Empty => context,
-            _ if !grant.policy().stdin() => {
-                context.stdin(Denied { grant: grant.clone(), warning: Arc::new(Once::new()) })
-            }
             Stdin::Process => context.inherit_stdin(),
             Stdin::Given(bytes) => context.stdin(MemoryInputPipe::new(bytes.clone())),
         };
     }
-}
 
-/// An empty input that names the missing grant at the first read. Opening it says nothing, because standard libraries do
-/// that unasked.
-#[derive(Clone)]
-struct Denied {
-    grant: Arc<ModuleGrant>,
-    warning: Arc<Once>,
-}
-
-impl Denied {
-    fn warn(&self) {
-        self.warning.call_once(|| {
-            tracing::warn!(
-                module = self.grant.name(),
-                "the command reads an empty standard input; to pass it on, add stdin = true under [capabilities] in its policy"
-            );
-        });
+    /// The error that stops a guest which reads without the grant.
+    pub(crate) fn denial() -> RunError {
+        RunError::Denied("stdin = true".to_owned())
     }
 }
+
+/// An input that stops the guest at the first read. Opening it is allowed, because standard libraries do that unasked.
+#[derive(Clone, Copy)]
+struct Denied;
 
 impl IsTerminal for Denied {
     fn is_terminal(&self) -> bool {
@@ -63,11 +51,11 @@ impl IsTerminal for Denied {
 
 impl StdinStream for Denied {
     fn async_stream(&self) -> Box<dyn AsyncRead + Send + Sync> {
-        Box::new(self.clone())
+        Box::new(Denied)
     }
 
     fn p2_stream(&self) -> Box<dyn InputStream> {
-        Box::new(self.clone())
+        Box::new(Denied)
     }
 }
 
@@ -77,8 +65,7 @@ impl AsyncRead for Denied {
         _: &mut Context<'_>,
         _: &mut ReadBuf<'_>,
     ) -> Poll<std::io::Result<()>> {
-        self.warn();
-        Poll::Ready(Ok(()))
+        Poll::Ready(Err(std::io::ErrorKind::PermissionDenied.into()))
     }
 }
 
@@ -89,7 +76,6 @@ impl Pollable for Denied {
 
 impl InputStream for Denied {
     fn read(&mut self, _: usize) -> StreamResult<Bytes> {
-        self.warn();
-        Err(StreamError::Closed)
+        Err(StreamError::Trap(Stdin::denial().into()))
     }
 }

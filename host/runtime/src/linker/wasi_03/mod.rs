@@ -8,11 +8,14 @@ mod headers;
 
 use super::wrap::{must_exist, wrap, wrap_sync};
 use crate::instance::Data;
+use crate::wasi::Stdin;
 use numax_policy::Capability;
 use std::time::Duration;
-use wasmtime::Result;
-use wasmtime::component::Linker;
+use wasmtime::component::{Access, Linker};
+use wasmtime::{Result, StoreContextMut};
+use wasmtime_wasi::cli::{WasiCli, WasiCliView};
 use wasmtime_wasi::clocks::WasiClocksView;
+use wasmtime_wasi::p3::bindings::cli::stdin;
 use wasmtime_wasi::p3::bindings::clocks::monotonic_clock;
 use wasmtime_wasi::p3::bindings::random::{insecure, random};
 use wasmtime_wasi::{I32Exit, WasiView};
@@ -26,6 +29,7 @@ pub(super) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
     wasmtime_wasi_http::p3::add_to_linker(l)?;
     crate::compat::add_async_to_linker(l)?;
     exits(l)?;
+    standard_input(l)?;
     randomness(l)?;
     wait(l, "wait-for", |_, nanoseconds| Ok(nanoseconds))?;
     wait(l, "wait-until", |data, when| {
@@ -53,6 +57,19 @@ async fn exit(data: &mut Data, code: i32) -> Result<()> {
         _ => data.session.fail_turn().await?,
     }
     Err(I32Exit(code).into())
+}
+
+/// Without the grant, opening the stream stops the guest. A stream that only ended with an error would look empty to most guests.
+fn standard_input(l: &mut Linker<Data>) -> Result<()> {
+    const STDIN: &str = "wasi:cli/stdin@0.3.0";
+    must_exist(l, STDIN, "read-via-stream")?;
+    l.instance(STDIN)?.func_wrap("read-via-stream", |store: StoreContextMut<'_, Data>, (): ()| {
+        if !store.data().session.grant().policy().stdin() {
+            return Err(Stdin::denial().into());
+        }
+        let access = Access::<Data, WasiCli>::new(store, Data::cli);
+        Ok((<WasiCli as stdin::HostWithStore<Data>>::read_via_stream(access)?,))
+    })
 }
 
 fn randomness(l: &mut Linker<Data>) -> Result<()> {

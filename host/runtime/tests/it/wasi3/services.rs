@@ -184,14 +184,17 @@ async fn the_output_of_a_command_waits_for_its_reader() {
 
 #[tokio::test]
 async fn a_command_reads_standard_input_only_with_the_grant() {
-    for (grant, expected) in [("stdin = true", "given\n"), ("", "\n")] {
+    for (grant, expected) in [("stdin = true", "given\n"), ("", "")] {
         let (args, stdin) =
             (["command", "echo"].map(str::to_owned).into(), numax_runtime::Stdin::Given("given".into()));
         let options = ModuleOptions { args, stdin, ..named("wasi3-stdin") };
         let module = substitute(&engine(), Guest::Command, &format!("{OPEN}{grant}"), options);
         let node = Node::new();
         let ((out, mut stdout), (err, _stderr)) = (mpsc::channel(9), mpsc::channel(9));
-        let code = Runtime::new(engine(), node.backend()).run_command_for(&module, [out, err]).await.unwrap();
-        assert_eq!((code, stdout.try_recv().unwrap_or_default()), (0, expected.into()));
+        match Runtime::new(engine(), node.backend()).run_command_for(&module, [out, err]).await {
+            Ok(code) => assert_eq!((grant, code), ("stdin = true", 0)),
+            Err(error) => assert!(grant.is_empty() && error.to_string().contains("stdin = true"), "{error}"),
+        }
+        assert_eq!(stdout.try_recv().unwrap_or_default(), expected);
     }
 }
