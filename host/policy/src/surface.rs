@@ -57,6 +57,12 @@ fn push(names: &mut Vec<String>, name: String, bytes: &mut usize) -> Result<(), 
 }
 
 impl Surface {
+    /// Whether it imports `increment` or `swap` of `wasi:keyvalue`, which take cluster locks.
+    #[must_use]
+    pub fn imports_atomics(&self) -> bool {
+        self.functions.iter().any(|function| function.starts_with("wasi:keyvalue/atomics@"))
+    }
+
     /// Reads what stands outermost in `bytes`; the modules inside may still be invalid.
     ///
     /// # Errors

@@ -64,6 +64,8 @@ pub fn other_hosts(numax: &Path) -> Result<()> {
         let mut node = Node::new(numax, home.path(), name, &first)?;
         others.iter().for_each(|module| node.module(module));
         node.flag("--env", "greeting=hello");
+        // The atomics take cluster locks.
+        node.flag("--voter", "a");
         node.join(&Vec::from_iter(nodes.iter().map(|node| node.cluster)));
         node.launch()?;
         // Until an app is loaded, the first one answers in its place.

@@ -187,9 +187,7 @@ impl RuntimeIntrospection for Modules {
                 let trouble = trouble.strip_prefix(&format!("{name}: ")).unwrap_or(trouble);
                 troubles.push(Trouble { what: format!("{name} has failed: {trouble}"), next });
             }
-            if node.lacks_voters()
-                && status.module.as_ref().is_some_and(|it| needs_voters(it.grant().policy()))
-            {
+            if node.lacks_voters() && status.module.as_ref().is_some_and(needs_voters) {
                 troubles.push(claims::no_voters(name));
             }
             troubles.extend(status.handler_troubles(&queues));

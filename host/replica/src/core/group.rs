@@ -42,6 +42,8 @@ pub enum Request {
         value: Bytes,
         /// Who writes.
         writer: WriterId,
+        /// See [`LocalBatch::sync_first`].
+        syncs_first: bool,
     },
     /// What the protocol asks for.
     Peer(Ask),
@@ -152,9 +154,12 @@ impl Core {
                     .has_room_for(&group, &batch)
                     .and_then(|()| self.commit(&mut group, batch, now_ms))
                     .map(Response::Committed),
-                Request::CompareAndSet { kind, key, field, expected, value, writer } => {
+                Request::CompareAndSet { kind, key, field, expected, value, writer, syncs_first } => {
                     LocalBatch::compared(writer, kind, key, field, expected.is_some(), value)
-                        .and_then(|write| self.compare_and_set(&mut group, write, expected.as_ref(), now_ms))
+                        .and_then(|mut write| {
+                            write.syncs_first = syncs_first;
+                            self.compare_and_set(&mut group, write, expected.as_ref(), now_ms)
+                        })
                         .map(|(held, ticket)| Response::Compared(held, ticket))
                 }
                 Request::Peer(Ask::Ingest(batches)) => Ok(self.ingest_all(&mut group, batches, now_ms)),

@@ -303,10 +303,11 @@ impl Replica {
         expected: Option<Bytes>,
         value: Bytes,
         writer: WriterId,
+        syncs_first: bool,
         committed: impl FnOnce(&CommitTicket) + Send + 'static,
     ) -> Result<(bool, CommitTicket), CommitError> {
         let bytes = value.len();
-        let request = Request::CompareAndSet { kind, key, field, expected, value, writer };
+        let request = Request::CompareAndSet { kind, key, field, expected, value, writer, syncs_first };
         match self.submit_local(request, bytes, committed).await? {
             Response::Compared(written, ticket) => Ok((written, ticket)),
             other => Err(unexpected(&other)),

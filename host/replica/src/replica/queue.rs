@@ -274,6 +274,7 @@ mod tests {
             expected: None,
             value: vec![0; bytes].into(),
             writer: 0,
+            syncs_first: false,
         };
         for request in [write(5000), write(10), Request::Peer(Ask::Unite), write(20)] {
             submit(&queue, request);

@@ -136,8 +136,15 @@ fn compare_and_set_compares_what_is_committed() {
     let mut cas = |expected: Option<&str>, value: &str| {
         let expected = expected.map(bytes);
         let (kind, field) = (Kind::Register, bytes(""));
-        let request =
-            Request::CompareAndSet { kind, key: key("r"), field, expected, value: bytes(value), writer: 1 };
+        let request = Request::CompareAndSet {
+            kind,
+            key: key("r"),
+            field,
+            expected,
+            value: bytes(value),
+            writer: 1,
+            syncs_first: false,
+        };
         match node.group(vec![request]).results.remove(0) {
             Ok(Response::Compared(held, ticket)) => {
                 assert_eq!(held, ticket.dot.is_some());
@@ -159,6 +166,7 @@ fn compare_and_set_compares_what_is_committed() {
         expected: Some(bytes("b")),
         value: bytes(value),
         writer: 1,
+        syncs_first: false,
     };
     let outcome = node.group(vec![request("c"), request("d")]);
     let held: Vec<bool> =
@@ -172,6 +180,7 @@ fn compare_and_set_compares_what_is_committed() {
         expected: None,
         value: bytes("x"),
         writer: 1,
+        syncs_first: false,
     };
     assert!(matches!(node.group(vec![of_a_set]).results[0], Err(CommitError::Invalid(_))));
     assert_eq!(node.core.health(), Health::Ok);

@@ -178,7 +178,11 @@ async fn compare_and_set_lets_one_of_many_through() {
             tokio::spawn(async move {
                 let value = bytes(&format!("{n}"));
                 let (kind, field) = (Kind::Register, bytes(""));
-                replica.compare_and_set((kind, key("lock"), field), None, value, n, |_| ()).await.unwrap().0
+                replica
+                    .compare_and_set((kind, key("lock"), field), None, value, n, false, |_| ())
+                    .await
+                    .unwrap()
+                    .0
             })
         })
         .collect();

@@ -382,6 +382,7 @@ impl Artifact {
             cached,
             uses_spin_headers,
             may_use_live,
+            imports_atomics: surface.imports_atomics(),
             documents,
             engine: engine.clone(),
             exports,

@@ -103,6 +103,7 @@ struct Inner {
     cached: bool,
     uses_spin_headers: bool,
     may_use_live: bool,
+    imports_atomics: bool,
     documents: Option<Arc<dyn DocumentAccess>>,
     code: blake3::Hash,
     engine: Engine,
@@ -168,6 +169,11 @@ impl Module {
     /// Files that are served before it is asked.
     pub(crate) fn files(&self) -> Option<&Path> {
         self.inner.files.as_deref()
+    }
+
+    /// See [`Surface::imports_atomics`](numax_policy::Surface::imports_atomics).
+    pub fn imports_atomics(&self) -> bool {
+        self.inner.imports_atomics
     }
 
     /// False if it cannot make `live` calls. Then the server need not keep a copy of each request.

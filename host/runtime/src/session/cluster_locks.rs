@@ -72,6 +72,9 @@ impl Ending {
     }
 }
 
+/// Receives the confirmations of an [`Ending`].
+type Finished = oneshot::Receiver<Vec<Confirmation>>;
+
 /// The names that one call has taken, each with whether the turn already had its local lock.
 type Taken = Vec<(Exclusive, bool)>;
 
@@ -195,11 +198,38 @@ impl Session {
             self.locks.insert(lock, permit);
             self.memory.holds_lock = true;
         }
+        self.keep_share(lock, share);
+        Ok(())
+    }
+
+    fn keep_share(&mut self, lock: Exclusive, share: Option<Box<dyn ClusterHold>>) {
+        let grant = self.grant.clone();
         let locks = self.cluster_locks.get_or_insert_with(|| {
-            let (since, _span) = (Instant::now(), Span::child("hold"));
-            Box::new(ClusterLocks { shares: BTreeMap::new(), grant, since, _span })
+            Box::new(ClusterLocks {
+                shares: BTreeMap::new(),
+                grant,
+                since: Instant::now(),
+                _span: Span::child("hold"),
+            })
         });
         locks.shares.insert(lock, share);
+    }
+
+    /// Keeps other nodes from a name that belongs to an interface and not to a module, until the turn ends. The caller must exclude
+    /// the other turns of this node. Long names that begin alike share a lock.
+    pub(crate) async fn lock_other_nodes(&mut self, interface: &str, name: &str) -> Result<(), SessionError> {
+        let name = &name[..name.floor_char_boundary(MAX_NAME)];
+        let path = format!("{LOCKS}{interface}/{name}");
+        let lock = Exclusive::lock(self.grant.identity(), &path);
+        let key = Key::new(path).map_err(|error| SessionError::Invalid(error.to_string()))?;
+        let deadline = Instant::now() + TIMEOUT;
+        let timeout = Timeout { at: deadline + ERROR_GRACE, stated: TIMEOUT, gives_way: true };
+        let backend = self.backend.clone();
+        let waiter = self.waiter(lock, name);
+        let acquired = waiter.wait_until(timeout, backend.lock(key, deadline)).await?;
+        if let Some(share) = acquired.map_err(SessionError::Unavailable)? {
+            self.keep_share(lock, Some(share));
+        }
         Ok(())
     }
 
@@ -229,9 +259,21 @@ impl Session {
 
     /// Commits a turn that holds cluster locks, and waits until a majority has confirmed their holds.
     pub(super) async fn commit_locked(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
-        let (confirmations, finished) = oneshot::channel();
-        let ending = self.cluster_locks.take().map(|locks| Ending { locks, confirmations });
+        let (ending, finished) = self.end_cluster_locks().unzip();
         self.commit_batch(held, ending).await?;
+        self.wait_for_majority(finished).await
+    }
+
+    /// Hands the turn's cluster locks over to its commit.
+    pub(super) fn end_cluster_locks(&mut self) -> Option<(Ending, Finished)> {
+        let locks = self.cluster_locks.take()?;
+        let (confirmations, finished) = oneshot::channel();
+        Some((Ending { locks, confirmations }, finished))
+    }
+
+    /// Waits until a majority has confirmed the holds of a committed turn, if it had any.
+    pub(super) async fn wait_for_majority(&mut self, finished: Option<Finished>) -> Result<(), RunError> {
+        let Some(finished) = finished else { return Ok(()) };
         let confirmations = finished.await.map_err(|_| self.stopped("the commit was not reported"))?;
         if confirmations.is_empty() {
             return Ok(());

@@ -286,7 +286,7 @@ impl Session {
     }
 
     /// Writes a register or a map's field as a batch of its own, if the committer finds what is expected there. The turn must be empty, and
-    /// must have read that value. `held` is kept as in [`Session::commit_holding`].
+    /// must have read that value. `held` is kept as in [`Session::commit_holding`]. The write ends the cluster locks, as a commit does.
     ///
     /// # Errors
     /// The outer one as [`Session::commit`]; the inner one if the module may not store it.
@@ -308,14 +308,23 @@ impl Session {
                 return Ok(Err(refused));
             }
         };
+        let (ending, finished) = self.end_cluster_locks().unzip();
+        if let Some(checks) = ending.as_ref().map(Ending::checks) {
+            self.check_holds(checks).await?;
+        }
         self.settle();
         self.grant.owe(Op::bound(key.as_bytes().len(), 0, 1, 0));
         let Some(open) = &mut self.open else { return Ok(Ok(false)) };
         // Rows that were loaded for the turn are out of date after this.
         open.draft.rollback();
         let row = (kind, key, field);
+        let syncs_first = ending.as_ref().is_some_and(Ending::is_clustered);
+        let then = holding(held, move |ticket: &CommitTicket| {
+            room(ticket);
+            finish(ending, ticket.dot);
+        });
         let compared =
-            open.replica.compare_and_set(row, expected, value, self.writer, holding(held, room)).await;
+            open.replica.compare_and_set(row, expected, value, self.writer, syncs_first, then).await;
         let compared = compared.inspect_err(|_| span.fail("failed"));
         let (written, ticket) = compared.map_err(|e| self.stopped(&e.to_string()))?;
         self.gate.reach(ticket.position);
@@ -324,6 +333,7 @@ impl Session {
             self.trace_write(&mut span, batch);
             self.grant.committed();
         }
+        self.wait_for_majority(finished).await?;
         Ok(Ok(written))
     }
 

@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use numax_config::ModuleConfig;
 use numax_introspect::problem::{blocking, unavailable};
 use numax_introspect::{Activation, CommandInput, Problem, Upload, UploadMode, Uploaded};
-use numax_policy::{Diff, Policy};
+use numax_policy::Diff;
 use numax_runtime::Module;
 
 use super::store::{FromRelease, ModuleStore, Record, Version};
@@ -77,7 +77,9 @@ impl Change {
             self.refuse_released()?;
         }
         validate::not_vulnerable(&upload.component)?;
-        self.require_voters(&validate::upload(self.name(), &upload)?, Vec::new())?;
+        let policy = validate::upload(self.name(), &upload)?;
+        let purpose = voters::purpose(&policy, || voters::imports_atomics(&upload.component));
+        self.require_voters(purpose, Vec::new())?;
         let (version, uploaded) = self.add(upload, None, mode).await?;
         let installed = self.install(&version, mode).await;
         self.prune().await?;
@@ -168,7 +170,8 @@ impl Change {
             let compiled = self.check(&version).await?;
             // A rollback must stay possible.
             if self.record.staged.as_ref() == Some(&version.id) {
-                self.require_voters(compiled.grant().policy(), Vec::new())?;
+                let purpose = voters::purpose(compiled.grant().policy(), || compiled.imports_atomics());
+                self.require_voters(purpose, Vec::new())?;
             }
             self.switch(&version, None).await?;
             self.prune().await?;
@@ -371,16 +374,17 @@ impl Change {
     /// Refuses a release that needs voters, if this node or a linked peer has none.
     pub(crate) async fn require_voters_in_cluster(&self, upload: &Upload) -> Result<(), Problem> {
         let policy = validate::upload(self.name(), upload)?;
-        self.require_voters(&policy, self.modules.host().peers_without_voters().await)
+        let purpose = voters::purpose(&policy, || voters::imports_atomics(&upload.component));
+        self.require_voters(purpose, self.modules.host().peers_without_voters().await)
     }
 
     /// `lacking` names the other nodes that would run the version and have no voters.
-    fn require_voters(&self, policy: &Policy, mut lacking: Vec<String>) -> Result<(), Problem> {
+    fn require_voters(&self, purpose: Option<&str>, mut lacking: Vec<String>) -> Result<(), Problem> {
         lacking.sort();
         if self.modules.host().lacks_voters() {
             lacking.insert(0, "this node".to_owned());
         }
-        voters::require_voters(self.name(), policy, &lacking)
+        voters::require_voters(self.name(), purpose, &lacking)
     }
 
     /// The node would replace such a change with the release again.

@@ -2,25 +2,37 @@
 
 use numax_crdt::Kind;
 use numax_introspect::Problem;
-use numax_policy::{Capability, Policy};
+use numax_policy::{Capability, Policy, Surface};
+use numax_runtime::Module;
 
-/// Whether a policy grants calls that need the vote: cluster locks, or writing claims.
-#[must_use]
-pub fn needs_voters(policy: &Policy) -> bool {
-    policy.allows(Capability::Locks, "") || !policy.access(Kind::CLAIMS).write.is_empty()
+/// What a module needs the vote for, if anything. `imports_atomics` is called only if the policy grants a key-value store.
+pub(super) fn purpose(policy: &Policy, imports_atomics: impl FnOnce() -> bool) -> Option<&'static str> {
+    if policy.allows(Capability::Locks, "") || !policy.access(Kind::CLAIMS).write.is_empty() {
+        return Some("its locks or claims");
+    }
+    (!policy.stores().is_empty() && imports_atomics()).then_some("the atomics of wasi:keyvalue")
 }
 
-/// Fails if the module needs voters. `without_voters` names the nodes that would run it and have none.
+/// Whether a module may make calls that need the vote: cluster locks, writing claims, or the atomics of `wasi:keyvalue`.
+#[must_use]
+pub fn needs_voters(module: &Module) -> bool {
+    purpose(module.grant().policy(), || module.imports_atomics()).is_some()
+}
+
+/// Whether a component imports the atomics. One that cannot be read is refused when it is loaded.
+pub(super) fn imports_atomics(component: &[u8]) -> bool {
+    Surface::of(component).is_ok_and(|surface| surface.imports_atomics())
+}
+
+/// Fails if the module has a [`purpose`] for voters. `without_voters` names the nodes that would run it and have none.
 pub(super) fn require_voters(
     module: &str,
-    policy: &Policy,
+    purpose: Option<&str>,
     without_voters: &[String],
 ) -> Result<(), Problem> {
-    if without_voters.is_empty() || !needs_voters(policy) {
-        return Ok(());
-    }
+    let Some(purpose) = purpose.filter(|_| !without_voters.is_empty()) else { return Ok(()) };
     Err(Problem::conflict(format!(
-        "{module} needs voters for its locks or claims, but none are set on {}
+        "{module} needs voters for {purpose}, but none are set on {}
 To set them:
   1. Give each node a name, such as --node-name a.
   2. Restart every node with the same list of one, three or five names, such as

@@ -26,7 +26,7 @@ pub(super) type Id = [u8; 8];
 /// A store that the module is granted.
 #[derive(Clone)]
 pub(super) struct Bucket {
-    name: String,
+    pub(super) name: String,
     pub(super) map: Key,
 }
 
