@@ -81,7 +81,7 @@ pub(crate) fn add(draft: &mut Draft, name: &JobName, mut job: Job, now_ms: u64) 
     }
     job.replaces =
         committed.into_iter().next().and_then(|write| Job::decode(write.value).ok()).map(|old| old.token);
-    // A default is dropped at the commit if another turn of this node has stored the key meanwhile.
+    // A default is dropped at the commit if the key has been stored meanwhile.
     draft.map_set_default(&key, JOB_FIELD, job.encode()).map(|()| true)
 }
 

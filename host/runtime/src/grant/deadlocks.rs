@@ -3,6 +3,7 @@
 //! A time limit does not end one: the next turn in the queue takes the place of who gives up, and closes it again.
 
 use numax_crdt::Key;
+use numax_jobs::JobName;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use tokio::sync::Notify;
 const CONTESTED_FOR: Duration = Duration::from_secs(30);
 const MAX_CONTESTED: usize = 256;
 
-/// A lock or a document, by a hash: their names can have kilobytes.
+/// A lock, a document or a job, by a hash: their names can have kilobytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Exclusive {
     Lock {
@@ -21,6 +22,8 @@ pub(crate) enum Exclusive {
         name: [u8; 32],
     },
     Document([u8; 32]),
+    /// The rows of a job that a turn enqueues with a key, or cancels.
+    Job([u8; 32]),
     /// The lock of a module's [`Contested`] documents.
     Contested {
         module: usize,
@@ -30,6 +33,10 @@ pub(crate) enum Exclusive {
 impl Exclusive {
     pub(crate) fn lock(module: usize, name: &str) -> Exclusive {
         Exclusive::Lock { module, name: blake3::hash(name.as_bytes()).into() }
+    }
+
+    pub(crate) fn job(name: &JobName) -> Exclusive {
+        Exclusive::Job(blake3::hash(name.to_string().as_bytes()).into())
     }
 
     pub(crate) fn document(key: &Key) -> Exclusive {

@@ -247,8 +247,7 @@ impl Session {
             }
         }
         self.cluster_locks.take_if(|locks| locks.shares.is_empty());
-        self.memory.holds_lock =
-            !self.locks.is_empty() || self.open.as_ref().is_some_and(|open| open.draft.holds_texts());
+        self.update_holds_lock();
         result
     }
 

@@ -1,8 +1,9 @@
-//! How a turn gets what only one can hold at a time: locks and documents. Both are given in order of arrival.
+//! How a turn gets what only one can hold at a time: locks, documents and the keys of jobs. All are given in order of arrival.
 
 use super::{Lost, NodeState, Session, SessionError, fits};
 use crate::backend::Backend;
 use crate::grant::deadlocks::Exclusive;
+use futures_util::FutureExt;
 use numax_crdt::Key;
 use numax_limits::{Account, Role, Size};
 use numax_replica::{Busy, Draft, DraftError};
@@ -67,7 +68,7 @@ impl Waiter<'_> {
             Some(()) = async {
                 waiting.as_ref()?.refused().await;
                 Some(())
-            } => ": its holder is waiting for this turn, which is a deadlock; take locks and edit documents in the same order everywhere".to_owned(),
+            } => ": its holder is waiting for this turn, which is a deadlock; take locks, edit documents and enqueue keys in the same order everywhere".to_owned(),
             () = async { backend.lock_timeout(timeout.at).await } => format!(" within {} s: other turns hold it; try again", timeout.stated.as_secs()),
             Some(()) = async {
                 request.as_ref()?.lock_wait_cancelled().await;
@@ -82,7 +83,11 @@ impl Waiter<'_> {
                 Some(())
             } => ": the module is full, and other requests wait for an instance; try again".to_owned(),
         };
-        let what = if matches!(wants, Exclusive::Lock { .. }) { "lock" } else { "document" };
+        let what = match wants {
+            Exclusive::Lock { .. } => "lock",
+            Exclusive::Job(_) => "job",
+            Exclusive::Document(_) | Exclusive::Contested { .. } => "document",
+        };
         Err(SessionError::Unavailable(format!("cannot acquire the {what} {name:?}{why}")))
     }
 }
@@ -105,12 +110,22 @@ impl Session {
         Ok(())
     }
 
-    async fn take(&mut self, lock: Exclusive, name: &str) -> Result<(), SessionError> {
-        let (grant, waiter) = (self.grant.clone(), self.waiter(lock, name));
-        let permit = waiter.wait(grant.locks().lock(lock)).await?;
+    pub(super) async fn take(&mut self, lock: Exclusive, name: &str) -> Result<(), SessionError> {
+        let grant = self.grant.clone();
+        // A waiter lists all that the turn holds, which can be thousands of jobs.
+        let permit = match grant.locks().lock(lock).now_or_never() {
+            Some(permit) => permit,
+            None => self.waiter(lock, name).wait(grant.locks().lock(lock)).await?,
+        };
         self.locks.insert(lock, permit);
         self.memory.holds_lock = true;
         Ok(())
+    }
+
+    /// Works out again whether the turn holds anything, after it has given up a lock.
+    pub(super) fn update_holds_lock(&mut self) {
+        let holds_documents = self.open.as_ref().is_some_and(|open| open.draft.holds_texts());
+        self.memory.holds_lock = holds_documents || !self.locks.is_empty();
     }
 
     /// Not a commit point: what the turn holds itself stays held while it waits.

@@ -1,6 +1,7 @@
 //! Jobs in a turn: enqueuing, cancelling, and the end of the job that the instance runs. `numax_jobs` defines their rows.
 
 use super::{Cost, Session, SessionError, fits};
+use crate::grant::deadlocks::Exclusive;
 use bytes::Bytes;
 use numax_jobs::{
     JobId, JobName, MAX_KEY_BYTES, MAX_PAYLOAD_BYTES, MAX_STORED_JOBS, NewJob, QueueName, Trace,
@@ -61,7 +62,12 @@ impl Session {
             payload,
             delay_ms,
         };
-        if !self.step(|draft| numax_jobs::enqueue(draft, &job, now_ms)).await? {
+        let enqueue = |draft: &mut Draft| numax_jobs::enqueue(draft, &job, now_ms);
+        let is_added = match &job.key {
+            Some(key) => self.change_job(&job.name, key, enqueue).await?,
+            None => self.step(enqueue).await?,
+        };
+        if !is_added {
             return Ok(None);
         }
         let id = job.name.id;
@@ -82,7 +88,7 @@ impl Session {
             ))
         })?;
         let name = queue.job(id);
-        self.step(|draft| numax_jobs::cancel(draft, &name)).await
+        self.change_job(&name, &id.to_string(), |draft| numax_jobs::cancel(draft, &name)).await
     }
 
     /// See `jobs.cancel-key`.
@@ -95,7 +101,39 @@ impl Session {
         }
         fits("key of a job", key.len(), MAX_KEY_BYTES)?;
         let name = queue.job(JobId::of_key(&queue.queue, key));
-        self.step(|draft| numax_jobs::cancel(draft, &name)).await
+        self.change_job(&name, key, |draft| numax_jobs::cancel(draft, &name)).await
+    }
+
+    /// Runs a step that returns whether it has changed a job. It first waits for any other turn of this node that has changed the job,
+    /// so the commit cannot drop the change. Errors call the job `label`.
+    async fn change_job(
+        &mut self,
+        name: &JobName,
+        label: &str,
+        step: impl FnMut(&mut Draft) -> Result<bool, DraftError>,
+    ) -> Result<bool, SessionError> {
+        let lock = Exclusive::job(name);
+        if self.locks.contains_key(&lock) {
+            return self.step(step).await;
+        }
+        self.take(lock, label).await?;
+        let changed = self.step(step).await;
+        // The limit on a turn's writes thus also bounds these locks.
+        if !matches!(changed, Ok(true)) {
+            self.locks.remove(&lock);
+            self.update_holds_lock();
+        }
+        changed
+    }
+
+    /// Forgets what a turn that rolls back has done to jobs, and lets other turns change them.
+    pub(super) fn roll_back_jobs(&mut self) {
+        self.jobs = TurnJobs::default();
+        let held = self.locks.len();
+        self.locks.retain(|lock, _| !matches!(lock, Exclusive::Job(_)));
+        if self.locks.len() < held {
+            self.update_holds_lock();
+        }
     }
 
     /// A queue that the policy declares. The name includes the module's, so no guest can name another module's jobs.

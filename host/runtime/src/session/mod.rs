@@ -202,7 +202,7 @@ impl Session {
     pub fn rollback(&mut self) {
         self.leave_locked_section();
         self.outbox.clear();
-        self.jobs = jobs::TurnJobs::default();
+        self.roll_back_jobs();
         self.refund();
         // The guest has given up what was lost.
         self.lost.take_if(|why| *why == Lost::NoMemory);

@@ -54,22 +54,32 @@ async fn a_key_gives_one_job_until_it_is_cancelled_or_forgotten() {
 }
 
 #[tokio::test]
-async fn concurrent_turns_that_enqueue_or_move_one_key_leave_one_job() {
+async fn of_concurrent_turns_with_one_key_only_those_whose_job_is_stored_get_the_id() {
     let node = Node::new();
     let (server, runner) = app(&node, "jobs-race", "").await;
-    for (round, first_step) in [("enqueued", ""), ("moved", "cancel-key=mail,k;")] {
-        let requests = [1, 2].map(|number| {
-            let steps =
-                format!("{first_step}enqueue=mail,k,0,incr={round}{number};print={round};until={round}");
-            let addr = server.addr();
-            tokio::spawn(async move { get(addr, &format!("/200?{steps}")).await.status() })
-        });
+    let id = JobId::of_key("mail", "k");
+    // Each round has the first turn's end, what the second says, and whose job remains.
+    for (round, first_step, first_end, said, kept) in [
+        ("refused", "", "", "none".to_owned(), 1),
+        ("freed", "", ";rollback", id.to_string(), 2),
+        ("moved", "cancel-key=mail,k;", "", format!("true|{id}"), 2),
+    ] {
+        if first_step.is_empty() {
+            request(&server, "cancel-key=mail,k").await;
+        }
+        let addr = server.addr();
+        let start =
+            |steps: String| tokio::spawn(async move { get(addr, &format!("/200?{steps}")).await.text() });
+        let first = start(format!(
+            "{first_step}enqueue=mail,k,0,incr={round}1;print={round};until={round}{first_end}"
+        ));
+        logged("jobs-race", round, 1).await;
+        let second = start(format!("print={round};{first_step}enqueue=mail,k,0,incr={round}2"));
         logged("jobs-race", round, 2).await;
         increment(&node, round).await;
-        for request in requests {
-            assert_eq!(soon("a response", request).await.unwrap(), 200);
-        }
-        assert!(only(&node).1.job.payload.starts_with(format!("incr={round}").as_bytes()));
+        assert!(soon("a response", first).await.unwrap().ends_with(&id.to_string()));
+        assert_eq!(soon("a response", second).await.unwrap(), said);
+        assert_eq!(only(&node).1.job.payload, format!("incr={round}{kept}"));
     }
     assert_eq!(runner.run(&attempt(&node, &only(&node).0)).await, Outcome::Done);
     assert_eq!((node.counter("moved1") + node.counter("moved2"), stored(&node)), (1, Vec::new()));
