@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use crate::host::Host;
 use crate::module::ModuleJobs;
 use crate::shared::{Call, Shared};
-use crate::{effects, restore, task};
+use crate::{effects, restore, scope, task};
 
 /// How often [`Jobs::status`] looks for stored jobs on a node without queues.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
@@ -41,6 +41,7 @@ impl Jobs {
             datastore: datastore.to_owned(),
             host: OnceLock::new(),
             active: OnceLock::new(),
+            is_scope_checked: OnceLock::new(),
             announcing: Mutex::new(()),
             is_restored: AtomicBool::new(restore::is_paused(datastore)),
             is_new: AtomicBool::new(restore::is_new(datastore)),
@@ -74,6 +75,12 @@ impl Jobs {
 
     fn ask<T>(&self, ask: impl FnOnce(&Scheduler) -> T) -> Option<T> {
         self.shared.active.get().map(|active| ask(&active.scheduler.lock()))
+    }
+
+    /// Waits until the node has stored the [scope](numax_jobs::Scope) of new jobs, or has found that it may not. The datastore must be open.
+    pub async fn prepare_scope(&self) {
+        scope::start(&self.shared);
+        scope::checked(&self.shared).await;
     }
 
     /// The first home of a new job with a key. `None` is this node.

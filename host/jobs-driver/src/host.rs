@@ -1,6 +1,7 @@
 //! What jobs need from their node.
 
 use numax_crdt::{NodeId, VersionVector};
+use numax_jobs::Scope;
 use numax_replica::Replica;
 
 /// The node on which jobs run. Its synchronous methods are called often, and must not block.
@@ -11,6 +12,12 @@ pub trait Host: Send + Sync + 'static {
 
     /// Whether the node is in a cluster.
     fn is_clustered(&self) -> bool;
+
+    /// The other members that are not retired, whether they run or not.
+    fn members(&self) -> Vec<NodeId>;
+
+    /// The scope that this node would store for its cluster. `None` if the datastore is closed.
+    async fn scope(&self) -> Option<Scope>;
 
     /// Waits until a node that began empty has fetched the data of its first peer, or has found none.
     async fn joined(&self);

@@ -10,6 +10,7 @@ mod handle;
 mod host;
 mod module;
 mod restore;
+mod scope;
 mod shared;
 mod task;
 mod version;

@@ -11,8 +11,8 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::shared::{Call, Shared};
-use crate::task;
 use crate::version::Version;
+use crate::{scope, task};
 
 /// Decides which version of a module runs its jobs. Dropping it interrupts all its attempts, which then do not count.
 pub struct ModuleJobs {
@@ -50,6 +50,7 @@ impl ModuleJobs {
         }
         self.withdraw_without_jobs();
         let shared = &self.shared;
+        scope::start(shared);
         task::start(shared);
         if shared.is_restored.load(SeqCst) {
             tracing::warn!(

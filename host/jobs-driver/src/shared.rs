@@ -10,7 +10,7 @@ use numax_jobs::{Announcement, Event, Facts, Scheduler};
 use numax_replica::{Health, Replica, Trouble};
 use numax_runtime::{Bus, PeerState, PeerView};
 use parking_lot::Mutex;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::host::Host;
@@ -40,6 +40,8 @@ pub(crate) struct Shared {
     /// Unset until the node has started, and in a deterministic run.
     pub host: OnceLock<Arc<dyn Host>>,
     pub active: OnceLock<Active>,
+    /// Unset until the task that keeps the scope runs. It says whether that task has made its first check.
+    pub is_scope_checked: OnceLock<watch::Receiver<bool>>,
     /// Held while an announcement is made, so that one without queues never follows the scheduler's.
     pub announcing: Mutex<()>,
     pub is_restored: AtomicBool,
@@ -78,7 +80,7 @@ impl Shared {
         if self.active.get().is_some() {
             return self.call(Call::Refresh);
         }
-        let mut own = Announcement::default();
+        let mut own = Announcement::new(0, []);
         (own.is_restored, own.is_behind) = (self.is_restored.load(SeqCst), self.is_joining.load(SeqCst));
         own.is_new = self.is_new.load(SeqCst);
         self.bus.extend_facts(own.encode());

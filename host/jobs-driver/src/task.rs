@@ -18,7 +18,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::host::Host;
 use crate::shared::{Active, Call, Shared};
-use crate::{effects, restore};
+use crate::{effects, restore, scope};
 
 /// How often the facts and the wall clock are read. No job waits for this: a new job wakes the task by its batch.
 const FACTS_INTERVAL: Duration = Duration::from_millis(500);
@@ -217,7 +217,16 @@ impl Task {
 
     fn carry_out(&mut self, effect: Effect) {
         match effect {
-            Effect::Work(work) => self.running.push(effects::work(self.replica.clone(), work).boxed()),
+            Effect::Work(work) => {
+                let shared = self.shared.clone();
+                let replica = self.replica.clone();
+                let worked = async move {
+                    // The work may enqueue an occurrence.
+                    scope::checked(&shared).await;
+                    effects::work(replica, work).await
+                };
+                self.running.push(worked.boxed());
+            }
             Effect::Start(attempt) => self.start_attempt(attempt),
             Effect::Confirm(need, batches) => {
                 let (replica, bus) = (self.replica.clone(), self.shared.bus.clone());
@@ -252,8 +261,9 @@ impl Task {
         match report {
             // The runtime logs the failures that it sees.
             Report::Failed { error, .. } if error != LOST_ATTEMPT => {}
-            Report::Failed { name, attempts, error } => {
-                let (module, queue, id) = (&*name.queue.module, &*name.queue.queue, name.id);
+            Report::Failed { name, id, attempts, error } => {
+                let module = &*name.queue.module;
+                let queue = &*name.queue.queue;
                 tracing::warn!(module, queue, %id, attempt = attempts, error, "a job failed and will not run again; see `numax jobs`");
             }
             Report::Takeover(name, home) => {

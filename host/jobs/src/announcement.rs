@@ -16,6 +16,7 @@ const RESTORED: u8 = 1;
 const CANNOT_WRITE: u8 = 2;
 const BEHIND: u8 = 4;
 const NEW: u8 = 8;
+const READS_PUBLIC_IDS: u8 = 16;
 
 type Mark = [u8; 4];
 
@@ -30,6 +31,8 @@ pub struct Announcement {
     pub is_behind: bool,
     /// It is [new to jobs](crate::Facts::is_new).
     pub is_new: bool,
+    /// It gives handlers the [public ids](crate::Scope) of jobs. A node of 0.2.2 does not.
+    pub reads_public_ids: bool,
     salt: [u8; 8],
     marks: Vec<Mark>,
     /// Whether it has more queues than marks.
@@ -39,7 +42,7 @@ pub struct Announcement {
 impl Announcement {
     /// That of a node that runs these queues, and that nothing keeps from it.
     pub fn new<'a>(salt: u64, queues: impl IntoIterator<Item = &'a QueueName>) -> Self {
-        let empty = Self { salt: salt.to_be_bytes(), ..Self::default() };
+        let empty = Self { salt: salt.to_be_bytes(), reads_public_ids: true, ..Self::default() };
         Self { marks: queues.into_iter().map(|queue| empty.mark(queue)).collect(), ..empty }
     }
 
@@ -51,6 +54,7 @@ impl Announcement {
             (self.cannot_write, CANNOT_WRITE),
             (self.is_behind, BEHIND),
             (self.is_new, NEW),
+            (self.reads_public_ids, READS_PUBLIC_IDS),
         ];
         let flags = flags.iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag).sum();
         let count = u16::try_from(self.marks.len()).unwrap_or(u16::MAX).to_be_bytes();
@@ -70,6 +74,7 @@ impl Announcement {
             cannot_write: flags & CANNOT_WRITE != 0,
             is_behind: flags & BEHIND != 0,
             is_new: flags & NEW != 0,
+            reads_public_ids: flags & READS_PUBLIC_IDS != 0,
             salt: *salt,
             is_cut: marks.len() < count,
             marks,
@@ -101,6 +106,7 @@ mod tests {
     fn the_first_format_is_read() {
         let read = Announcement::decode(b"J\x05saltsalt\0\x01markmore").unwrap();
         assert!(read.is_restored && read.is_behind && !read.cannot_write && !read.is_cut);
+        assert!(!read.reads_public_ids);
         assert_eq!(read.encode(), b"J\x05saltsalt\0\x01mark"[..]);
         assert_eq!((Announcement::decode(b""), Announcement::decode(b"J\0salt")), (None, None));
     }

@@ -5,7 +5,7 @@ use numax_crdt::NodeId;
 use numax_replica::{Draft, DraftError};
 
 use crate::limits::MAX_DELAY_MS;
-use crate::names::JobName;
+use crate::names::{JobId, JobName};
 use crate::rows::{self, JOB_FIELD, Job, Progress, Rows, State, Trace};
 
 /// An attempt whose number is committed. Its functions can be repeated after [`DraftError::Miss`].
@@ -13,6 +13,8 @@ use crate::rows::{self, JOB_FIELD, Job, Progress, Rows, State, Trace};
 pub struct Attempt {
     /// The job.
     pub name: JobName,
+    /// The id that the handler and the operator see.
+    pub id: JobId,
     /// What the handler gets.
     pub payload: Bytes,
     /// The attempt's number, from 1.

@@ -7,6 +7,7 @@ use numax_replica::{Draft, DraftError};
 use crate::limits::{MAX_DELAY_MS, MAX_KEY_BYTES, MAX_PAYLOAD_BYTES};
 use crate::names::{JOBS, JobName, PAUSED, QueueName, below};
 use crate::rows::{self, JOB_FIELD, Job, Progress, Rows, State, Stored, Trace};
+use crate::scope::Scope;
 
 /// A job to enqueue.
 #[derive(Clone, Debug)]
@@ -65,6 +66,7 @@ pub fn enqueue(draft: &mut Draft, new: &NewJob, now_ms: u64) -> Result<bool, Dra
         trace: new.trace,
         is_occurrence: false,
         needs_majority: new.needs_majority,
+        public_id: None,
     };
     draft.as_system(|draft| add(draft, &new.name, job, now_ms))
 }
@@ -81,6 +83,7 @@ pub(crate) fn add(draft: &mut Draft, name: &JobName, mut job: Job, now_ms: u64) 
     }
     job.replaces =
         committed.into_iter().next().and_then(|write| Job::decode(write.value).ok()).map(|old| old.token);
+    job.public_id = Scope::read(draft)?.map(|scope| scope.public_id(name));
     // A default is dropped at the commit if the key has been stored meanwhile.
     draft.map_set_default(&key, JOB_FIELD, job.encode()).map(|()| true)
 }

@@ -8,7 +8,7 @@ use crate::announcement::Announcement;
 use crate::attempt::{Attempt, Outcome};
 use crate::changes::Changes;
 use crate::config::{Need, QueueConfig};
-use crate::names::{JobName, QueueName};
+use crate::names::{JobId, JobName, QueueName};
 use crate::work::{Findings, Work};
 
 /// The two clocks of a node, in milliseconds.
@@ -113,6 +113,8 @@ pub enum Report {
     Failed {
         /// The job.
         name: JobName,
+        /// The id that the operator sees.
+        id: JobId,
         /// The attempts that it has had.
         attempts: u32,
         /// Its last error.

@@ -23,6 +23,7 @@ mod limits;
 mod names;
 mod rows;
 mod scheduler;
+mod scope;
 mod status;
 mod work;
 
@@ -36,5 +37,6 @@ pub use limits::{MAX_DELAY_MS, MAX_KEY_BYTES, MAX_PAYLOAD_BYTES, MAX_QUEUES, MAX
 pub use names::{FINISHED, JOBS, JobId, JobName, PAUSED, QueueName, is_job_key};
 pub use rows::{Job, Progress, State, Stored, Trace};
 pub use scheduler::Scheduler;
+pub use scope::{Scope, find, id_of};
 pub use status::{Counters, QueueStatus, Status};
 pub use work::{Findings, LOST_ATTEMPT, Work, retry_pause_ms};

@@ -27,7 +27,7 @@ pub fn is_job_key(key: &[u8]) -> bool {
 pub struct JobId(pub [u8; 16]);
 
 impl JobId {
-    /// The id of the job with a key.
+    /// The id of the rows of the job with a key. Guests and operators see its [public id](crate::Job::public_id).
     #[must_use]
     pub fn of_key(queue: &str, key: &str) -> Self {
         Self::hashed(b'k', queue, key)
@@ -149,6 +149,6 @@ fn after<'a>(prefix: &str, key: &'a [u8]) -> Option<&'a str> {
     std::str::from_utf8(key.strip_prefix(prefix.as_bytes())?).ok()
 }
 
-fn key(text: String) -> Result<Key, DraftError> {
+pub(crate) fn key(text: String) -> Result<Key, DraftError> {
     Key::new(text).map_err(|error| DraftError::Invalid(error.to_string()))
 }

@@ -2,16 +2,20 @@
 
 use std::sync::{Arc, Weak};
 
+use numax_config::NodeConfig;
 use numax_crdt::{NodeId, VersionVector};
+use numax_jobs::Scope;
 use numax_jobs_driver::{Host, Jobs};
 use numax_replica::Replica;
 
 use crate::claims::ClaimService;
 use crate::cluster::ClusterHandle;
 use crate::datastore::Datastore;
+use crate::identity::cluster_id::release_cluster_id;
 
 /// The parts of a node that jobs use. They are weak, so that a module's handle does not keep the datastore open.
 struct Parts {
+    config: NodeConfig,
     datastore: Weak<Datastore>,
     cluster: Weak<ClusterHandle>,
     claims: Weak<ClaimService>,
@@ -19,11 +23,13 @@ struct Parts {
 
 pub(crate) fn start(
     jobs: &Jobs,
+    config: &NodeConfig,
     datastore: &Arc<Datastore>,
     cluster: Option<&Arc<ClusterHandle>>,
     claims: &Arc<ClaimService>,
 ) {
     let parts = Parts {
+        config: config.clone(),
         datastore: Arc::downgrade(datastore),
         cluster: cluster.map(Arc::downgrade).unwrap_or_default(),
         claims: Arc::downgrade(claims),
@@ -39,6 +45,23 @@ impl Host for Parts {
 
     fn is_clustered(&self) -> bool {
         self.cluster.strong_count() > 0
+    }
+
+    fn members(&self) -> Vec<NodeId> {
+        let Some(cluster) = self.cluster.upgrade() else { return Vec::new() };
+        cluster.inspector.members().iter().map(|member| member.id).collect()
+    }
+
+    async fn scope(&self) -> Option<Scope> {
+        let own = self.replica()?.node();
+        if let Some(cluster) = self.cluster.upgrade() {
+            // All of a user's clusters on loopback have one authority, and most have no name.
+            let salt = if cluster.net.has_development_authority() { own.0 } else { [0; 32] };
+            return Some(Scope { cluster: cluster.net.cluster_id(), salt });
+        }
+        let config = self.config.clone();
+        let cluster = numax_tasks::spawn_blocking(move || release_cluster_id(&config, own)).await.ok()?;
+        Some(Scope { cluster: cluster.0, salt: [0; 32] })
     }
 
     async fn joined(&self) {

@@ -113,7 +113,7 @@ impl Node {
                 None
             }
         };
-        crate::jobs::start(&jobs, &datastore, cluster.as_ref(), &claims);
+        crate::jobs::start(&jobs, config, &datastore, cluster.as_ref(), &claims);
         let mut added_peers = None;
         if let Some(cluster) = &cluster {
             let added = AddedPeers::load(datastore.path())?;
@@ -543,6 +543,10 @@ impl Backend for Node {
 
     async fn lock(&self, key: Key, deadline: Instant) -> Result<Option<Box<dyn ClusterHold>>, String> {
         self.claims.lock(key, deadline).await
+    }
+
+    async fn prepare_job_scope(&self) {
+        self.jobs.prepare_scope().await;
     }
 
     fn job_home(&self, job: &JobName) -> Option<NodeId> {

@@ -78,6 +78,9 @@ pub trait Backend: Send + Sync + 'static {
         Ok(ClusterTime::alone(self.replica().await?.now_ms()))
     }
 
+    /// Waits until the node has stored the [scope](numax_jobs::Scope) of new jobs, or has found that it may not.
+    async fn prepare_job_scope(&self) {}
+
     /// The first home of a new job that has a key. None is this node.
     fn job_home(&self, _job: &JobName) -> Option<NodeId> {
         None

@@ -1,17 +1,19 @@
 //! The bytes of a job's fields, in format 1. A reader ignores bytes after the last part, and leaves other formats alone.
 //!
 //! ```text
-//! job      = 1 | flags | token | home | enqueued | due | payload | [key] | [replaced token] | [trace id | span id]
+//! job      = 1 | flags | token | home | enqueued | due | payload | [key] | [replaced token] | [trace id | span id] | [public id]
 //! progress = 1 | state | token | round | attempt | time | error
 //! ```
 //!
-//! Flags and states have one byte. Tokens and span ids have 8 bytes, trace ids 16, and a home 32. Other numbers are varints, and a
+//! Flags and states have one byte. Tokens and span ids have 8 bytes, trace ids and public ids 16, and a home 32. Other numbers are varints, and a
 //! varint gives the length of each payload, key and error. The flags say which parts in brackets are present.
 
 use bytes::Bytes;
 use numax_crdt::codec::{Reader, put_bytes, put_varint};
 use numax_crdt::limits::MAX_VALUE;
 use numax_crdt::{CodecError, NodeId};
+
+use crate::names::JobId;
 
 const FORMAT: u8 = 1;
 const WHAT: &str = "job";
@@ -21,6 +23,7 @@ const REPLACES: u8 = 2;
 const HAS_TRACE: u8 = 4;
 const IS_OCCURRENCE: u8 = 8;
 const NEEDS_MAJORITY: u8 = 16;
+const HAS_PUBLIC_ID: u8 = 32;
 
 /// The span that enqueued a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +57,8 @@ pub struct Job {
     pub is_occurrence: bool,
     /// Whether its turn held a cluster lock.
     pub needs_majority: bool,
+    /// The id that guests and operators see, if it is not that of the job's rows. See [`Scope`](crate::Scope).
+    pub public_id: Option<JobId>,
 }
 
 impl Job {
@@ -66,6 +71,7 @@ impl Job {
             (self.trace.is_some(), HAS_TRACE),
             (self.is_occurrence, IS_OCCURRENCE),
             (self.needs_majority, NEEDS_MAJORITY),
+            (self.public_id.is_some(), HAS_PUBLIC_ID),
         ];
         let mut out = Vec::with_capacity(64 + self.payload.len());
         out.extend([FORMAT, flags.iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag).sum()]);
@@ -81,6 +87,9 @@ impl Job {
         if let Some(trace) = self.trace {
             out.extend(trace.trace_id.to_be_bytes());
             out.extend(trace.span_id.to_be_bytes());
+        }
+        if let Some(id) = self.public_id {
+            out.extend(id.0);
         }
         out.into()
     }
@@ -110,6 +119,7 @@ impl Job {
             trace: has(HAS_TRACE).then(|| trace(input)).transpose()?,
             is_occurrence: has(IS_OCCURRENCE),
             needs_majority: has(NEEDS_MAJORITY),
+            public_id: has(HAS_PUBLIC_ID).then(|| input.array(WHAT).map(JobId)).transpose()?,
         })
     }
 }
@@ -203,6 +213,8 @@ mod tests {
 
     /// These bytes are format 1. Every later release must read them, so do not change them.
     const JOB_1: &[u8] = b"\x01\x1fTOKEN...HOME....HOME....HOME....HOME....\x05\xac\x02\x02{}\x03keyREPLACEDTRACE...TRACE...SPAN....";
+    const JOB_1_WITH_PUBLIC_ID: &[u8] =
+        b"\x01\x21TOKEN...HOME....HOME....HOME....HOME....\x05\xac\x02\x02{}\x03keyPUBLIC..PUBLIC..";
     const PROGRESS_1: &[u8] = b"\x01\x02TOKEN...\x03\x0f\xac\x02\x04gone";
 
     #[test]
@@ -221,6 +233,7 @@ mod tests {
             }),
             is_occurrence: true,
             needs_majority: true,
+            public_id: None,
         };
         let error = "gone".to_owned();
         let progress =
@@ -228,6 +241,13 @@ mod tests {
         assert_eq!((&job.encode()[..], &progress.encode()[..]), (JOB_1, PROGRESS_1));
         assert_eq!(Job::decode([JOB_1, b"more"].concat().into()), Ok(job));
         assert_eq!(Progress::decode([PROGRESS_1, b"more"].concat().into()), Ok(progress));
+    }
+
+    #[test]
+    fn a_public_id_is_read_and_written() {
+        let job = Job::decode(JOB_1_WITH_PUBLIC_ID.into()).unwrap();
+        assert_eq!(job.public_id, Some(JobId(*b"PUBLIC..PUBLIC..")));
+        assert_eq!(job.encode(), JOB_1_WITH_PUBLIC_ID);
     }
 
     #[test]

@@ -62,12 +62,13 @@ impl Scheduler {
                 }
             }
             Edit::Removed => job = None,
-            Edit::Wrote(summary, progress) => {
+            Edit::Wrote(summary, progress, public_id) => {
                 job = Some(summary);
                 if progress.state == State::Failed {
                     let (name, attempts, error) = (name.clone(), progress.attempt, progress.error);
                     self.queue(&name.queue).counters.gave_up += u64::from(is_begin);
-                    self.effects.push(Effect::Report(Report::Failed { name, attempts, error }));
+                    let id = public_id.unwrap_or(name.id);
+                    self.effects.push(Effect::Report(Report::Failed { name, id, attempts, error }));
                 }
             }
             Edit::Began(summary, attempt) => {

@@ -14,7 +14,7 @@ use crate::attempt::{Attempt, Outcome};
 use crate::calls::is_paused;
 use crate::config::{Need, QueueConfig};
 use crate::homes::Homes;
-use crate::names::{JobName, PAUSED, QueueName, below};
+use crate::names::{JobId, JobName, PAUSED, QueueName, below};
 use crate::rows::Progress;
 pub(crate) use summary::{Class, Summary};
 pub use tasks::{LOST_ATTEMPT, retry_pause_ms};
@@ -49,8 +49,8 @@ pub(crate) enum Task {
 pub(crate) enum Edit {
     None,
     Removed,
-    /// The job waits again, or has failed.
-    Wrote(Summary, Progress),
+    /// The job waits again, or has failed. The last field is its public id.
+    Wrote(Summary, Progress, Option<JobId>),
     Began(Summary, Box<Attempt>),
     /// The job may not start until this batch is confirmed.
     Unconfirmed(Need, Dot),

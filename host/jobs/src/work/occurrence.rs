@@ -40,6 +40,7 @@ pub(super) fn add_next(
         trace: None,
         is_occurrence: true,
         needs_majority: false,
+        public_id: None,
     };
     Ok(calls::add(draft, &name, job, now_ms)?.then_some(name))
 }

@@ -121,6 +121,7 @@ impl Work {
         rows.write(draft, self.node, &progress)?;
         let attempt = Attempt {
             name: name.clone(),
+            id: job.public_id.unwrap_or(name.id),
             payload: job.payload.clone(),
             number: progress.attempt,
             trace: job.trace,
@@ -173,6 +174,6 @@ impl Work {
             return Ok(Edit::None);
         }
         let stored = Stored { home: self.node, progress, ..stored };
-        Ok(Edit::Wrote(Summary::of(&stored), stored.progress))
+        Ok(Edit::Wrote(Summary::of(&stored), stored.progress, stored.job.public_id))
     }
 }

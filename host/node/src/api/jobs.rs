@@ -52,7 +52,8 @@ async fn change_one(
     let node = modules.node();
     let write = move |replica: &Replica| {
         let mut draft = operator_draft(replica);
-        match apply(replica, &mut draft, action, &name_of(&queue).job(id), None).map_err(unavailable)? {
+        let name = numax_jobs::find(&mut draft, &name_of(&queue), id).map_err(unavailable)?;
+        match apply(replica, &mut draft, action, &name, None).map_err(unavailable)? {
             Ok(()) => commit(replica, draft).map(|()| 1),
             Err(Refusal::Absent | Refusal::OtherState) => Err(no_such_job(&queue, id)),
             Err(Refusal::Running) => Err(Problem::conflict(format!(

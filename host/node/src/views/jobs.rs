@@ -123,8 +123,9 @@ pub(crate) async fn page(modules: &Modules, queue: &QueueFacts, query: JobQuery)
 
 pub(crate) async fn detail(modules: &Modules, queue: &QueueFacts, id: &str) -> Result<JobDetail, Problem> {
     let (node, id) = (modules.node(), parse_id(id)?);
-    let (replica, names, name) =
-        (node.open().await.map_err(unavailable)?, node.names(), name_of(queue).job(id));
+    let replica = node.open().await.map_err(unavailable)?;
+    let names = node.names();
+    let queue_name = name_of(queue);
     let describe = move |name: &JobName, stored: Stored| {
         let text = str::from_utf8(&stored.job.payload).ok();
         JobDetail {
@@ -134,14 +135,16 @@ pub(crate) async fn detail(modules: &Modules, queue: &QueueFacts, id: &str) -> R
         }
     };
     let read = move || {
-        Stored::read(&mut operator_draft(&replica), &name).map(|stored| Some(describe(&name, stored?)))
+        let mut draft = operator_draft(&replica);
+        let name = numax_jobs::find(&mut draft, &queue_name, id)?;
+        Stored::read(&mut draft, &name).map(|stored| Some(describe(&name, stored?)))
     };
     blocking(read).await?.ok_or_else(|| no_such_job(queue, id))
 }
 
 fn facts(name: &JobName, Stored { job, home, progress, .. }: &Stored, names: &Names) -> JobFacts {
     JobFacts {
-        id: name.id.to_string(),
+        id: job.public_id.unwrap_or(name.id).to_string(),
         module: name.queue.module.to_string(),
         queue: name.queue.queue.to_string(),
         key: job.key.clone(),

@@ -85,7 +85,7 @@ impl Instance {
         let (meter, on_job) = (store.data().cpu.clone(), self.on_job);
         let job = Job {
             queue: attempt.name.queue.queue.to_string(),
-            id: attempt.name.id.to_string(),
+            id: attempt.id.to_string(),
             payload: attempt.payload.to_vec(),
             attempt: attempt.number,
         };

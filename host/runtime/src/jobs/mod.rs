@@ -81,7 +81,7 @@ impl JobRunner {
                 true => "a job failed and will not run again; see `numax jobs`",
                 false => "an attempt of a job failed; the job will run again",
             };
-            let (module, id) = (grant.name(), attempt.name.id);
+            let (module, id) = (grant.name(), attempt.id);
             span.scope()
                 .run(|| tracing::warn!(module, queue = name, %id, attempt = attempt.number, error, "{what}"));
         }

@@ -8,6 +8,7 @@ use numax_jobs::{
 };
 use numax_policy::Capability;
 use numax_replica::{Draft, DraftError};
+use std::collections::BTreeMap;
 
 /// What the open turn has done to jobs.
 #[derive(Default)]
@@ -16,6 +17,8 @@ pub(super) struct TurnJobs {
     enqueued: u64,
     /// Those that it enqueued without a cluster lock, if the module may still take one.
     unlocked: Vec<JobName>,
+    /// The ids of the rows of those that it enqueued with a key, by their public ids. A search finds only committed jobs.
+    keyed: BTreeMap<JobId, JobId>,
     /// Set once the end of a job has joined the turn.
     pub(super) handler_writes: Option<HandlerWrites>,
 }
@@ -64,13 +67,20 @@ impl Session {
         };
         let enqueue = |draft: &mut Draft| numax_jobs::enqueue(draft, &job, now_ms);
         let is_added = match &job.key {
-            Some(key) => self.change_job(&job.name, key, enqueue).await?,
+            Some(key) => {
+                self.backend.clone().prepare_job_scope().await;
+                self.change_job(&job.name, key, enqueue).await?
+            }
             None => self.step(enqueue).await?,
         };
         if !is_added {
             return Ok(None);
         }
-        let id = job.name.id;
+        let mut id = job.name.id;
+        if job.key.is_some() {
+            id = self.step(|draft| numax_jobs::id_of(draft, &job.name)).await?;
+            self.jobs.keyed.insert(id, job.name.id);
+        }
         self.jobs.enqueued += 1;
         if !job.needs_majority && self.grant.policy().allows(Capability::Locks, "") {
             self.jobs.unlocked.push(job.name);
@@ -87,7 +97,10 @@ impl Session {
                 "{shown:?} is not the id of a job; pass what `enqueue` returned, or cancel the job by its key"
             ))
         })?;
-        let name = queue.job(id);
+        let name = match self.jobs.keyed.get(&id).copied() {
+            Some(rows) => queue.job(rows),
+            None => self.step(|draft| numax_jobs::find(draft, &queue, id)).await?,
+        };
         self.change_job(&name, &id.to_string(), |draft| numax_jobs::cancel(draft, &name)).await
     }
 

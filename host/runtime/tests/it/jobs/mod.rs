@@ -79,6 +79,7 @@ fn attempt(node: &Node, name: &JobName) -> Attempt {
     let Stored { job, progress, .. } = Stored::read(&mut node.draft(), name).unwrap().unwrap();
     Attempt {
         name: name.clone(),
+        id: job.public_id.unwrap_or(name.id),
         remember_ms: if job.key.is_some() { 3_600_000 } else { 0 },
         payload: job.payload,
         number: progress.attempt + 1,

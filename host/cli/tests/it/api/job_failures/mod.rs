@@ -1,5 +1,6 @@
 //! The table of failures in docs/design/jobs.md, on real nodes. A receiver in the test sees each attempt.
 
+mod ids;
 mod lifecycle;
 mod outages;
 mod restores;
