@@ -11,7 +11,8 @@ const EXAMPLE: &str = "examples/telemetry-collector";
 
 pub fn collector(numax: &Path) -> Result<()> {
     setup::toolchain()?;
-    shell::run(shell::cargo().args(["test", "--locked", &format!("--manifest-path={EXAMPLE}/Cargo.toml")]))?;
+    let manifest = format!("--manifest-path={EXAMPLE}/Cargo.toml");
+    shell::run(shell::cargo().args(["test", "--locked", &manifest]).env("NUMAX", numax))?;
     let home = tempfile::tempdir()?;
     let mut collector = Node::new(numax, home.path(), "collector", &setup::component(numax, EXAMPLE)?)?;
     let mut sender = Node::new(numax, home.path(), "sender", &setup::guest(numax, Language::Rust)?)?;

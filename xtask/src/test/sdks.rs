@@ -1,7 +1,7 @@
 //! The tests that the SDKs have in their own languages.
 
 use crate::jobs::{self, Job, Tally};
-use crate::setup::Language;
+use crate::setup::{self, Language};
 use crate::shell;
 use crate::tier::Tier;
 use anyhow::Result;
@@ -16,8 +16,9 @@ const SUITES: [(Language, &str, &str); 6] = [
     (Language::Python, "sdk-python", "-m unittest discover -q -s sdk-python/tests -t sdk-python"),
 ];
 
-/// Runs the suites of the languages that this machine has.
+/// Runs the suites of the languages that this machine has. Their test nodes run in the program, so this builds it first.
 pub fn run(tier: &mut Tier, width: u8) -> Result<()> {
+    let numax = setup::numax()?;
     let (mut suites, mut tally) = (Vec::new(), Tally::default());
     for (language, name, arguments) in SUITES {
         if !language.present() {
@@ -34,7 +35,7 @@ pub fn run(tier: &mut Tier, width: u8) -> Result<()> {
             // Optimising SQLite would take far longer than the tests.
             command.env("CGO_CFLAGS", "-O0");
         }
-        command.args(arguments.split(' '));
+        command.args(arguments.split(' ')).env("NUMAX", &numax);
         suites.push(Job::new(name, command));
     }
     jobs::run_all(suites, width, |suite| {

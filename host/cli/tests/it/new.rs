@@ -42,6 +42,7 @@ fn works(lang: &str, test: &[&str], load: &[&str]) {
         let succeeds = |line: &[&str], variable: &str, value: &str| {
             let mut command = Command::new(line[0]);
             command.args(&line[1..]).current_dir(&shop).env(variable, value).env_remove("CARGO_TARGET_DIR");
+            command.env("NUMAX", env!("CARGO_BIN_EXE_numax"));
             let ended = command.output().unwrap();
             assert!(ended.status.success(), "{lang} {kind}: {}", String::from_utf8_lossy(&ended.stderr));
         };
