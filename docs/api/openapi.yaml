@@ -2015,7 +2015,7 @@ components:
           description: All members, including this node and those that are down. Nodes with a problem come first, then by name.
     ClusterNode:
       type: object
-      description: One node. A node that runs an older version, or has no link with this one, reports nothing about itself.
+      description: One node. A node that has no link with this one reports nothing about itself.
       required:
       - id
       - name
@@ -2036,7 +2036,7 @@ components:
           type:
           - string
           - 'null'
-          description: The first 8 digits of the commit of its numax, or `unknown`, if reported. Nodes before 0.2.1 report none.
+          description: The first 8 digits of the commit of its numax, or `unknown`, if reported.
         commit_date:
           type:
           - string
@@ -2336,7 +2336,7 @@ components:
             minimum: 0
           vote_checked:
             type: boolean
-            description: Whether `vote_warning` was checked. Older nodes do not check it.
+            description: Whether `vote_warning` was checked.
           vote_warning:
             type:
             - string
@@ -2916,7 +2916,7 @@ components:
           type:
           - string
           - 'null'
-          description: The first 8 digits of the commit of its numax, or `unknown`, if reported. Nodes before 0.2.1 report none.
+          description: The first 8 digits of the commit of its numax, or `unknown`, if reported.
         commit_date:
           type:
           - string
@@ -3907,7 +3907,7 @@ components:
       properties:
         ignore_voters:
           type: boolean
-          description: Retires a running voter even if claims then lack a majority. An older node refuses this field.
+          description: Retires a running voter even if claims then lack a majority.
         signed:
           type: string
           description: The retirement that the certificate authority has signed, in the format of `revoked.txt`.
@@ -4471,7 +4471,7 @@ components:
           type: array
           items:
             type: string
-          description: Further prefixes. A key that several of them cover counts once. An older node refuses this field.
+          description: Further prefixes. A key that several of them cover counts once.
         to:
           type:
           - string
@@ -4630,9 +4630,6 @@ components:
         state:
           type: string
           description: '`voting`, `catching-up`, `failing`, `other-list`, `replaced` or `unreachable`. Only `voting` counts towards a majority.'
-        too_old_for_locks:
-          type: boolean
-          description: Present and true if it runs a release that votes on claims, but not on cluster locks.
   responses:
     Problem:
       description: The request failed. The `detail` field says why and what to do.

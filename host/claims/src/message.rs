@@ -15,8 +15,8 @@ pub(crate) const MAX_HOPS: usize = 32;
 const MAX_NAME: usize = 1024;
 const WHAT: &str = "claims message";
 
-/// The byte that ends the beacon of a voter that knows locks.
-const KNOWS_LOCKS: u8 = b'L';
+/// The byte that ends a beacon. Nodes of 0.2.2 leave a voter out of votes on locks if it is missing.
+const BEACON_END: u8 = b'L';
 
 /// What a node does as a voter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,8 +56,6 @@ pub(crate) struct Beacon {
     pub(crate) number: u64,
     pub(crate) hops: u8,
     pub(crate) profile: Profile,
-    /// Whether the voter answers questions about locks. An older node that forwards the beacon drops this field.
-    pub(crate) knows_locks: bool,
 }
 
 /// "When these batches are on your disk, tell me what you hold."
@@ -112,13 +110,13 @@ impl Message {
     pub(crate) fn encode(&self) -> Bytes {
         let mut out = Vec::new();
         match self {
-            Self::Beacon(Beacon { origin, number, hops, profile, knows_locks }) => {
+            Self::Beacon(Beacon { origin, number, hops, profile }) => {
                 out.push(0);
                 put_origin(&mut out, origin);
                 put_varint(&mut out, *number);
                 out.push(*hops);
                 put_profile(&mut out, profile);
-                out.extend(knows_locks.then_some(KNOWS_LOCKS));
+                out.push(BEACON_END);
             }
             Self::Question { to, path, question: Question { ballot, after, subject } } => {
                 out.push(1);
@@ -155,7 +153,6 @@ impl Message {
                 number: body.varint(WHAT)?,
                 hops: body.u8(WHAT)?,
                 profile: profile(body)?,
-                knows_locks: body.u8(WHAT) == Ok(KNOWS_LOCKS),
             }),
             1 => {
                 Self::Question { to: NodeId(body.array(WHAT)?), path: path(body)?, question: question(body)? }
@@ -251,13 +248,8 @@ mod tests {
         let seat = Some(("b".to_owned(), 6));
         let profile =
             Profile { name: "a".to_owned(), list: 5, phase: Phase::Joining, seat, pending: Some(7) };
-        let beacon = Beacon {
-            origin: Origin { node: NODE, start: 1 },
-            number: 2,
-            hops: 3,
-            profile: profile.clone(),
-            knows_locks: false,
-        };
+        let beacon =
+            Beacon { origin: Origin { node: NODE, start: 1 }, number: 2, hops: 3, profile: profile.clone() };
         let subject = Some((Key::new("k").unwrap(), AttemptId { run: 1, number: 2 }));
         let question = Question { ballot: 4, after: VersionVector::new(), subject };
         let standing = Standing { is_held: true, is_marked: false, is_vetoed: true, rival: Rival::Older };
@@ -266,7 +258,7 @@ mod tests {
         [
             (
                 Message::Beacon(beacon),
-                bytes(b"\0N\0\0\0\0\0\0\0\x01\x02\x03\x01a\x05\x02\x01\x01b\x06\x01\x07"),
+                bytes(b"\0N\0\0\0\0\0\0\0\x01\x02\x03\x01a\x05\x02\x01\x01b\x06\x01\x07L"),
             ),
             (
                 Message::Question { to: NODE, path: vec![NODE], question },
@@ -289,17 +281,9 @@ mod tests {
     }
 
     #[test]
-    fn a_voter_that_knows_locks_adds_one_byte_to_its_beacon() {
-        let [(Message::Beacon(old), mut bytes), ..] = golden() else { panic!("the first is a beacon") };
-        let beacon = Message::Beacon(Beacon { knows_locks: true, ..old });
-        bytes.push(b'L');
-        assert_eq!(beacon.encode(), bytes);
-        assert_eq!(Message::decode(bytes.into()), Ok(beacon));
-    }
-
-    #[test]
     fn a_truncated_or_unknown_message_is_an_error() {
-        for (_, bytes) in golden() {
+        for (_, mut bytes) in golden() {
+            bytes.pop_if(|last| *last == BEACON_END);
             (0..bytes.len()).for_each(|end| assert!(Message::decode(bytes[..end].to_vec().into()).is_err()));
         }
         assert!(Message::decode(Bytes::from_static(&[3])).is_err());

@@ -27,8 +27,6 @@ struct Route {
     heard: u64,
     via: NodeId,
     profile: Profile,
-    /// Whether any copy of this process's beacons has said so.
-    knows_locks: bool,
 }
 
 #[derive(Debug, Default)]
@@ -45,16 +43,9 @@ impl Routes {
             Some(route) => route.number < beacon.number,
             None => self.routes.len() < MAX_ROUTES,
         };
-        let known = self.routes.get_mut(&beacon.origin);
-        let knows_locks = beacon.knows_locks || known.as_ref().is_some_and(|route| route.knows_locks);
         if is_new {
             let profile = beacon.profile.clone();
-            self.routes.insert(
-                beacon.origin,
-                Route { number: beacon.number, heard: now, via, profile, knows_locks },
-            );
-        } else if let Some(route) = known {
-            route.knows_locks = knows_locks;
+            self.routes.insert(beacon.origin, Route { number: beacon.number, heard: now, via, profile });
         }
         is_new
     }
@@ -75,12 +66,6 @@ impl Routes {
     /// The peer to which a message for `node` goes.
     pub(crate) fn next_hop(&self, node: NodeId) -> Option<NodeId> {
         if self.peers.contains(&node) { Some(node) } else { self.latest().get(&node).map(|route| route.via) }
-    }
-
-    /// The other nodes whose beacons arrive, and that drop questions about locks.
-    pub(crate) fn without_locks(&self, now: u64) -> impl Iterator<Item = &Profile> {
-        let heard = self.latest().into_values().filter(move |route| now < route.heard + SILENT_MS);
-        heard.filter(|route| !route.knows_locks).map(|route| &route.profile)
     }
 
     /// The other nodes whose beacons arrive.

@@ -154,18 +154,6 @@ pub(crate) fn failure(error: ClientError) -> Failure {
     Failure::new(exit_code(&error), reason(&error))
 }
 
-/// For a route that older nodes lack, and that has other reasons for a 404 too.
-pub(crate) fn new_route_failure(error: ClientError) -> Failure {
-    match error {
-        ClientError::Problem(problem)
-            if problem.status == 404 && problem.detail.starts_with("there is no route") =>
-        {
-            Failure::failed("the node does not support this command; upgrade its numax, or check the URL")
-        }
-        error => failure(error),
-    }
-}
-
 /// The text of an error. Policy errors arrive with a prefix that `Failure` would repeat.
 pub(crate) fn reason(error: &ClientError) -> String {
     error.to_string().trim_start_matches("error: ").to_owned()

@@ -11,8 +11,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::calls::Request;
 use crate::known_nodes::Entry;
-use crate::report::Report;
-use crate::{Inspector, REPORT_TIMEOUT, UNKNOWN_REQUEST};
+use crate::{Inspector, REPORT_TIMEOUT};
 
 /// How long the batches of one peer are awaited.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(60);
@@ -36,21 +35,18 @@ impl Inspector {
     pub async fn catch_up_with_reachable(&self) -> Vec<(String, String)> {
         self.learn_finished_commands().await;
         let attempts = self.awaited_nodes().into_iter().map(|(node, addresses)| async move {
-            let result = match self.catch_up_with(node, &addresses).await {
-                Err(reason) if reason == UNKNOWN_REQUEST => self.catch_up_by_counts(node).await,
-                result => result,
-            };
+            let result = self.catch_up_with(node, &addresses).await;
             result.err().map(|reason| (self.name_of(node), reason))
         });
         join_all(attempts).await.into_iter().flatten().collect()
     }
 
-    /// Sets what this node reports as [`Report::history_start_ms`].
+    /// Sets what this node reports as [`Report::history_start_ms`](crate::Report::history_start_ms).
     pub fn set_history_start(&self, ms: u64) {
         self.state.lock().history_start_ms = ms;
     }
 
-    /// The earliest time that another node can undo. `None` if one of them does not respond, or runs an older release.
+    /// The earliest time that another node can undo. `None` if one of them does not respond.
     pub async fn peers_history_start(&self) -> Option<u64> {
         let starts = self.other_nodes().into_iter().map(|(node, addresses)| async move {
             self.responds(node, &addresses).await.then_some(())?;
@@ -97,16 +93,6 @@ impl Inspector {
         let (heads, reader) =
             (heads.ok_or("it sent a batch id that is not valid")?, self.node.replica.reader());
         fetched(|| heads.iter().all(|head| reader.has(*head))).await
-    }
-
-    /// An older node does not send its heads, but its report counts the batches that it has of each node.
-    async fn catch_up_by_counts(&self, node: NodeId) -> Result<(), String> {
-        let theirs = self.calls.call::<Report>(node, Request::Report, REPORT_TIMEOUT).await?.vector;
-        fetched(|| {
-            let ours = Report::local(Some(&self.node.replica), &self.node.throughput).vector;
-            theirs.iter().all(|(writer, batches)| ours.get(writer).unwrap_or(&0) >= batches)
-        })
-        .await
     }
 
     /// The reply to [`Request::Heads`].

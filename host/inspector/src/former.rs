@@ -39,7 +39,7 @@ pub fn sightings(known: &KnownNodes) -> BTreeMap<NodeId, Sighting> {
 }
 
 impl Inspector {
-    /// The nodes that linked peers remember under this name, or with an id that starts with it. Older peers do not answer.
+    /// The nodes that linked peers remember under this name, or with an id that starts with it.
     pub async fn remembered_by_peers(&self, text: &str) -> BTreeMap<NodeId, Sighting> {
         let ask = |peer| {
             self.calls.call::<BTreeMap<String, Sighting>>(

@@ -17,7 +17,7 @@ use crate::throughput::Throughput;
 pub struct Report {
     /// The version of numax.
     pub version: String,
-    /// The commit of its build. Versions before 0.2.1 send neither the commit nor its date.
+    /// The commit of its build.
     pub commit: Option<String>,
     /// The date of that commit.
     pub commit_date: Option<String>,
@@ -33,18 +33,17 @@ pub struct Report {
     pub lags: BTreeMap<String, (u64, u64)>,
     /// The rows that it has found to differ.
     pub findings: Vec<Finding>,
-    /// Why the node cannot store batches. Older versions do not send it.
+    /// Why the node cannot store batches.
     pub storage_trouble: Option<String>,
-    /// The node's wall clock when it made the report, in Unix milliseconds. Older versions do not send it.
+    /// The node's wall clock when it made the report, in Unix milliseconds.
     pub clock_ms: Option<i64>,
-    /// The SHA-256 of each running module's component, by module name. Older versions do not send it.
+    /// The SHA-256 of each running module's component, by module name.
     pub modules: Option<BTreeMap<String, String>>,
-    /// The version and state of each module, by module name. Older versions do not send it.
+    /// The version and state of each module, by module name.
     pub versions: Option<BTreeMap<String, ModuleVersion>>,
     /// The node can undo nothing before this time, in Unix milliseconds. It is 0 until the node has notes of undos to clean up.
-    /// Older versions do not send it, and read only the notes that hold keys.
     pub history_start_ms: Option<u64>,
-    /// Whether the node has no voter list. Older versions do not send it.
+    /// Whether the node has no voter list. Nodes of 0.2.2 do not send it.
     pub lacks_voters: bool,
     /// How far that clock is ahead of this node's. The receiver computes it.
     #[serde(skip)]
@@ -73,7 +72,7 @@ impl Report {
         }
     }
 
-    /// Adds the node's modules. Older nodes read only `modules`.
+    /// Adds the node's modules.
     pub fn with_modules(self, versions: BTreeMap<String, ModuleVersion>) -> Self {
         let running = versions.iter().filter(|(_, it)| matches!(it.state.as_str(), "running" | "restarting"));
         let hashes = running.filter_map(|(name, version)| Some((name.clone(), version.sha256.clone()?)));
@@ -110,12 +109,5 @@ mod tests {
     fn a_clock_is_compared_in_the_middle_of_the_request() {
         assert_eq!(received(r#"{"clock_ms":99000}"#).clock_offset_ms, Some(0));
         assert_eq!(received(r#"{"clock_ms":9000}"#).clock_offset_ms, Some(-90_000));
-    }
-
-    #[test]
-    fn the_report_of_an_older_node_has_no_clock_and_no_modules() {
-        let report = received(r#"{"version":"0.2.0","started_ms":1,"vector":{},"findings":[]}"#);
-        assert_eq!((report.clock_offset_ms, report.modules, report.versions), (None, None, None));
-        assert_eq!((report.commit, report.commit_date), (None, None));
     }
 }

@@ -22,7 +22,7 @@ use numax_replica::Replica;
 use tokio::time::{sleep, timeout};
 
 use crate::calls::Request;
-use crate::{Inspector, RetirementHook, UNKNOWN_REQUEST};
+use crate::{Inspector, RetirementHook};
 
 /// The pause between two questions to a peer that is still fetching the writes.
 const ASK_AGAIN: Duration = Duration::from_millis(100);
@@ -75,10 +75,6 @@ impl Inspector {
             // The retirement ends the link, usually before the reply arrives.
             _ if self.node.net.is_retired(node) => Ok(()),
             Ok(result) => result,
-            Err(reason) if reason == UNKNOWN_REQUEST => Err(
-                "it runs an older numax, which cannot hand over its writes. Upgrade it, or stop it and run the command again"
-                    .to_owned(),
-            ),
             Err(_) => Err(
                 "it stopped responding during the hand-over. It may still retire itself, but only after a peer has its \
                  writes. Run the command again"
@@ -165,10 +161,7 @@ impl Inspector {
             match self.calls.call(peer, Request::Stores(heads.to_vec()), REPLY_TIMEOUT).await {
                 Ok(true) => return Ok(peer),
                 Ok(false) => sleep(ASK_AGAIN).await,
-                Err(reason) => {
-                    let reason = if reason == UNKNOWN_REQUEST { "it runs an older numax" } else { &reason };
-                    return Err(format!("{}: {reason}", self.names().of(peer)));
-                }
+                Err(reason) => return Err(format!("{}: {reason}", self.names().of(peer))),
             }
         }
     }

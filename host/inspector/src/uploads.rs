@@ -32,7 +32,7 @@ impl Inspector {
         Ok(count)
     }
 
-    /// None if the peer cannot tell, for example because it runs an older release.
+    /// None if the peer cannot tell.
     async fn removed_on(&self, peer: NodeId, uploads: &[StoredUpload]) -> Option<Vec<bool>> {
         let request = Request::RemovedUploads(uploads.iter().map(Upload::of).collect());
         let reply = self.calls.call(peer, request, REPORT_TIMEOUT).await;

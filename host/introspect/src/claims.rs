@@ -80,10 +80,6 @@ pub struct VoterFacts {
     pub name: String,
     /// `voting`, `catching-up`, `failing`, `other-list`, `replaced` or `unreachable`. Only `voting` counts towards a majority.
     pub state: &'static str,
-    /// Present and true if it runs a release that votes on claims, but not on cluster locks.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    #[schema(required = false)]
-    pub too_old_for_locks: bool,
 }
 
 impl VoterFacts {
@@ -97,7 +93,6 @@ impl NodeFacts {
     /// Such as `a, b, c (unreachable); a majority is reachable`.
     pub fn voting(&self) -> String {
         let voter = |voter: &VoterFacts| match voter.is_voting() {
-            true if voter.too_old_for_locks => format!("{} (too old for locks)", printable(&voter.name)),
             true => printable(&voter.name),
             false => format!("{} ({})", printable(&voter.name), voter.state),
         };

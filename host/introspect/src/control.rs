@@ -28,8 +28,7 @@ pub struct Command {
     #[schema(value_type = Vec<Vec<String>>)]
     pub env: Vec<(String, String)>,
     /// Arguments and standard input.
-    // Older nodes refuse the field, so it is left out when it is empty.
-    #[serde(default, skip_serializing_if = "CommandInput::is_empty")]
+    #[serde(default)]
     pub input: CommandInput,
 }
 

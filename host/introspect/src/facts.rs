@@ -124,7 +124,7 @@ pub struct MemberFacts {
     pub revoked: bool,
     /// The numax version, if reported. Only a member that is connected to this node reports.
     pub version: Option<String>,
-    /// The first 8 digits of the commit of its numax, or `unknown`, if reported. Nodes before 0.2.1 report none.
+    /// The first 8 digits of the commit of its numax, or `unknown`, if reported.
     pub commit: Option<String>,
     /// The date of that commit as `YYYY-MM-DD`, if reported.
     pub commit_date: Option<String>,

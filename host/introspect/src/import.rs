@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 /// How to import JSON lines.
-// Newer options are omitted when false, because older nodes reject them.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, IntoParams)]
 #[serde(default, deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -15,13 +14,12 @@ pub struct ImportOptions {
     pub first_line: Option<u32>,
     /// In a line without the field `escaped`, a backslash starts an escape. Exports of 0.2.2 and earlier need it. Without this or
     /// `plain_strings`, a line that can be read in both ways is refused.
+    // Omitted when false, because nodes of 0.2.2 reject the parameter.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub escaped: bool,
     /// In a line without the field `escaped`, strings are taken as JSON defines them.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub plain_strings: bool,
     /// Writes nothing, and returns the outcome of each line. An invalid line does not fail the request.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub preview: bool,
     /// The `open_file` field of the previous part's result, if it has one.
     #[serde(skip_serializing_if = "Option::is_none")]

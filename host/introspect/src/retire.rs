@@ -40,7 +40,7 @@ pub struct FoundNode {
     pub last_seen_ms: Option<u64>,
     /// What it means for claims if the node is removed, and what to do then. Null if they do not depend on it.
     pub vote_warning: Option<String>,
-    /// Whether `vote_warning` was checked. Older nodes do not check it.
+    /// Whether `vote_warning` was checked.
     #[serde(default)]
     pub vote_checked: bool,
 }
@@ -69,8 +69,8 @@ pub struct RetireRequest {
     pub signed: String,
     /// How long a running node waits for a peer to store its writes, in milliseconds.
     pub timeout_ms: u64,
-    /// Retires a running voter even if claims then lack a majority. An older node refuses this field.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    /// Retires a running voter even if claims then lack a majority.
+    #[serde(default)]
     pub ignore_voters: bool,
 }
 

@@ -13,8 +13,8 @@ pub struct UndoRequest {
     pub to: Option<String>,
     /// Only keys that start with this. It must not be empty. It is required unless `prefixes` is given.
     pub prefix: Option<String>,
-    /// Further prefixes. A key that several of them cover counts once. An older node refuses this field.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    /// Further prefixes. A key that several of them cover counts once.
+    #[serde(default)]
     pub prefixes: Vec<String>,
     /// Writes the changes. Without it, the response is a preview.
     #[serde(default)]

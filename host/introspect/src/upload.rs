@@ -68,7 +68,6 @@ pub struct Activation {
     pub provisional: bool,
     /// Requests that the version must pass after its `init` and before it takes traffic. Each is `PATH`, `METHOD PATH`
     /// or `METHOD PATH JSON`. Their writes are committed.
-    // An older node refuses the field, so it cannot ignore checks.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default)]
     pub checks: Vec<String>,
 }

@@ -19,10 +19,9 @@ pub struct KeyQuery {
     pub limit: Option<usize>,
     /// Includes the values. A page then ends after about 4 MiB, and a file has one entry for each piece of its content. All pages
     /// show the same moment. A page fails with 409 if it is requested more than ten minutes after the previous one.
-    // Omitted when false, because older nodes reject the parameter.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub values: bool,
     /// Without `family`: also lists the node-local keys, after the others.
+    // Omitted when false, because nodes of 0.2.2 reject the parameter.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub local: bool,
     /// Lists the keys as they were at this time: RFC 3339, or a form such as `10m ago`. Later pages keep the time of the first.

@@ -138,7 +138,7 @@ pub(crate) fn undo_pn(period: Period<'_>, writer: &mut Writer<'_>, key: &Key) ->
         return writer.report(report::not_restored(entry, reason));
     }
     let (map, note) = (notes::map()?, encode(&remainder));
-    let field = notes.next_field(writer.replica().node(), writer.options().has_older_nodes);
+    let field = notes.next_field(writer.replica().node());
     writer.write(entry, |draft| {
         draft.map_set(&map, &field, note.clone())?;
         add(draft, key, amount).or_else(|error| draft.map_remove(&map, &field).and(Err(error)))

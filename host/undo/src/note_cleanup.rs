@@ -24,8 +24,8 @@ pub struct KeptNotes {
 
 /// Cleans up the notes of a datastore. No undo may write there meanwhile.
 ///
-/// `history_start_ms` is the earliest time that any node of the cluster can read. It is `None` if that is unknown, or if a node may
-/// run an older release. The notes of counters then stay as they are.
+/// `history_start_ms` is the earliest time that any node of the cluster can read. It is `None` if that is unknown.
+/// The notes of counters then stay as they are.
 ///
 /// # Errors
 /// The notes cannot be read or written.

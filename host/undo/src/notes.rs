@@ -9,8 +9,7 @@
 //! ```
 //! Numbers are big-endian. A note is committed in the batch that it describes, and never changes. The family defines its value.
 //!
-//! Older releases read only format 1, and would take a counter back again if they missed its note. So that format stays in use
-//! while the cluster may have such a node.
+//! Earlier releases wrote format 1. Its notes still count, and the clean-up converts them.
 
 use std::collections::BTreeMap;
 
@@ -85,8 +84,10 @@ impl<'a> Field<'a> {
 pub(crate) struct Notes {
     /// The values of those that were written after the period.
     pub later: Vec<Bytes>,
-    /// The subject and an unused number, in format 1 and in format 2.
-    next: [(Vec<u8>, u64); 2],
+    /// The subject in format 2.
+    subject: Vec<u8>,
+    /// A number that no note has.
+    unused: u64,
 }
 
 impl Notes {
@@ -99,12 +100,13 @@ impl Notes {
     ) -> Result<Self, DraftError> {
         let length = u32::try_from(key.as_bytes().len()).unwrap_or(u32::MAX).to_be_bytes();
         let (map, plain) = (map()?, [&[kind.number()][..], &length, key.as_bytes()].concat());
-        // Format 1 comes first, so that a note that is converted meanwhile is not missed.
-        let mut next = [(plain.clone(), 0), (hashed(&plain), 0)];
+        let subject = hashed(&plain);
+        let mut unused = 0;
         // Several nodes may have converted one note. It counts once.
         let mut by_source = BTreeMap::new();
-        for (subject, unused) in &mut next {
-            let mut rest = Some(Range::default().within(subject));
+        // Format 1 comes first, so that a note that is converted meanwhile is not missed.
+        for prefix in [&plain, &subject] {
+            let mut rest = Some(Range::default().within(prefix));
             while let Some(range) = rest {
                 let page = draft.map_entries(&map, &range, PAGE)?;
                 for (name, _) in &page.items {
@@ -112,20 +114,18 @@ impl Notes {
                     for write in draft.committed_writes(Kind::Map, &map, name)? {
                         by_source.insert(field.source(&write).0, write.value);
                     }
-                    *unused = field.number().map_or(0, |number| number.saturating_add(1)).max(*unused);
+                    unused = field.number().map_or(0, |number| number.saturating_add(1)).max(unused);
                 }
                 rest = page.next.map(|last| range.behind(&last));
             }
         }
         by_source.retain(|batch, _| !period_end.covers(*batch));
-        Ok(Self { later: by_source.into_values().collect(), next })
+        Ok(Self { later: by_source.into_values().collect(), subject, unused })
     }
 
     /// The field for the next note of `node`.
-    pub(crate) fn next_field(&self, node: NodeId, is_plain: bool) -> Vec<u8> {
-        let [plain, hashed] = &self.next;
-        let (subject, number) = if is_plain { plain } else { hashed };
-        [&subject[..], &node.0, &number.to_be_bytes()].concat()
+    pub(crate) fn next_field(&self, node: NodeId) -> Vec<u8> {
+        [&self.subject[..], &node.0, &self.unused.to_be_bytes()].concat()
     }
 }
 

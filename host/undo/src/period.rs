@@ -81,8 +81,6 @@ pub struct Options {
     pub write: bool,
     /// Why counters must be left alone, if they must. A node that is cut off may have taken them back already.
     pub counters_blocked: Option<String>,
-    /// Whether a node may run a release that reads only notes with keys. The notes of counters then hold their keys for now.
-    pub has_older_nodes: bool,
 }
 
 /// The states at both ends of the period.

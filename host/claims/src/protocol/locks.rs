@@ -1,8 +1,6 @@
-//! What cluster locks need beside the vote: a confirmation that the holder can repeat, and a majority that knows locks.
-//!
-//! A voter of an older release drops every question about a lock. Its beacon shows that, so an error can name it.
+//! What cluster locks need beside the vote: a confirmation that the holder can repeat, and a record of when the voters last had a majority.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use numax_crdt::{Key, VersionVector};
 
@@ -10,7 +8,7 @@ use super::ballot::Ballot;
 use super::{Claims, VoterState};
 use crate::config::Planted;
 use crate::event::{Effect, Outcome};
-use crate::message::{Answer, Phase, Question};
+use crate::message::{Answer, Question};
 use crate::rows::AttemptId;
 
 /// The bit of a ballot's number by which [`Planted::UnsyncedConfirmation`] tells a confirmation from a vote.
@@ -20,7 +18,7 @@ pub(super) const UNSYNCED: u64 = 1 << 63;
 pub(super) struct Confirmations {
     /// Each ballot with its call.
     open: BTreeMap<u64, (u64, Ballot)>,
-    /// When this node last reached a majority that knows locks, or else when it started.
+    /// When this node last reached a majority, or else when it started.
     last_majority: Option<u64>,
 }
 
@@ -66,17 +64,8 @@ impl Claims {
         }
     }
 
-    /// The names of the voters that vote on claims, but not on locks.
-    #[must_use]
-    pub fn old_voters(&self) -> BTreeSet<&str> {
-        let voting = self.routes.without_locks(self.now).filter(|profile| profile.phase == Phase::Voting);
-        voting.map(|profile| profile.name.as_str()).collect()
-    }
-
     pub(super) fn has_lock_majority(&self) -> bool {
-        let old = self.old_voters();
-        let voting =
-            self.states().filter(|(name, state)| *state == VoterState::Voting && !old.contains(name));
+        let voting = self.states().filter(|(_, state)| *state == VoterState::Voting);
         self.config.is_alone || voting.count() >= self.votes_needed()
     }
 
@@ -98,7 +87,7 @@ impl Claims {
     /// Why the voters cannot decide on a lock now. None if they can.
     #[must_use]
     pub fn why_no_lock_majority(&self) -> Option<String> {
-        let (voters, old) = (&self.config.voters, self.old_voters());
+        let voters = &self.config.voters;
         if voters.is_empty() {
             return Some(
                 "locks need voters in a cluster; name them on every node with --voter NAME or `[network] voters`".to_owned(),
@@ -108,9 +97,6 @@ impl Claims {
             return None;
         }
         let missing = self.states().filter_map(|(name, state)| match state {
-            VoterState::Voting if old.contains(name) => {
-                Some(format!("{name} runs an older numax without locks and must be upgraded"))
-            }
             VoterState::Voting => None,
             state => Some(format!("{name} {state}")),
         });

@@ -176,13 +176,7 @@ impl Claims {
     fn send_beacon(&mut self) {
         self.next_beacon = self.now + BEACON_MS;
         let origin = Origin { node: self.config.node, start: self.run };
-        let beacon = Beacon {
-            origin,
-            number: self.next_number(),
-            hops: 0,
-            profile: self.profile(),
-            knows_locks: true,
-        };
+        let beacon = Beacon { origin, number: self.next_number(), hops: 0, profile: self.profile() };
         self.flood(beacon, None);
     }
 

@@ -21,7 +21,7 @@ pub enum VoterState {
     OtherList,
     /// Another node has taken over its name.
     Replaced,
-    /// No node with this name is heard. It may be down, have no voter list, or run an older release.
+    /// No node with this name is heard. It may be down, or have no voter list.
     Unreachable,
 }
 

@@ -1,6 +1,6 @@
 //! An exchange of batches with a majority, which is about no key. Jobs need it before they start.
 //!
-//! It asks the question of a voter that catches up, so voters of older releases answer it too.
+//! It asks the question of a voter that catches up.
 
 use numax_crdt::VersionVector;
 

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::{print, print_checked, print_json};
 use crate::exit::Failure;
-use crate::target::{TargetArgs, new_route_failure};
+use crate::target::{TargetArgs, failure};
 
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -79,7 +79,7 @@ fn list(args: &ListArgs) -> Result<(), Failure> {
         ClaimQuery { prefix: args.prefix.clone(), attempts: args.attempts, ..ClaimQuery::default() };
     let mut claims = Vec::new();
     loop {
-        let page = node.block_on(async |client| client.claims(&query).await).map_err(new_route_failure)?;
+        let page = node.block_on(async |client| client.claims(&query).await).map_err(failure)?;
         claims.extend(page.claims);
         query.cursor = page.next;
         if query.cursor.is_none() {
@@ -96,7 +96,7 @@ fn release(args: &ReleaseArgs) -> Result<(), Failure> {
     let query = ReleaseQuery { owner: args.owner.clone(), attempts: args.attempts };
     let released =
         args.target.connect()?.block_on(async |client| client.release_claim(&args.key, &query).await);
-    let released = released.map_err(new_route_failure)?;
+    let released = released.map_err(failure)?;
     if args.json {
         print_json(&json!(released));
         return Ok(());

@@ -7,7 +7,7 @@ use numax_text::escape::{escape, unescape};
 
 use super::print_checked;
 use crate::exit::Failure;
-use crate::target::{Running, TargetArgs, new_route_failure};
+use crate::target::{Running, TargetArgs, failure};
 
 const WIDTH: usize = 80;
 
@@ -75,7 +75,7 @@ pub(crate) fn run(args: &LocksArgs) -> Result<(), Failure> {
 }
 
 fn fetch(node: &Running) -> Result<Vec<LockFacts>, Failure> {
-    Ok(node.block_on(async |client| client.locks().await).map_err(new_route_failure)?.locks)
+    Ok(node.block_on(async |client| client.locks().await).map_err(failure)?.locks)
 }
 
 fn json(locks: &[LockFacts]) -> Result<String, Failure> {
@@ -96,7 +96,7 @@ fn release(args: &ReleaseArgs) -> Result<(), Failure> {
     }
     let released =
         node.block_on(async |client| client.release_lock(&hold.module, &hold.name, hold.kind).await);
-    let released = released.map_err(new_route_failure)?.locks;
+    let released = released.map_err(failure)?.locks;
     let line = |hold: &LockFacts| printable(&format!("released {} from {}", subject(hold), hold.node)) + "\n";
     print_checked(&if args.json { json(&released)? } else { released.iter().map(line).collect() })?;
     for hold in &released {

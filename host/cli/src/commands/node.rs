@@ -5,11 +5,10 @@ use std::path::Path;
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::top::view_failure;
 use super::{print, print_json};
 use crate::exit::{FAILED, Failure, USAGE};
 use crate::progress::with_ticks;
-use crate::target::{TargetArgs, TargetsArgs, exit_code, guest_exit_code, reason};
+use crate::target::{TargetArgs, TargetsArgs, exit_code, failure, guest_exit_code, reason};
 
 #[derive(Debug, Args)]
 pub(crate) struct NodeArgs {
@@ -49,7 +48,7 @@ pub(crate) fn show(args: &NodeArgs, resource: &str) -> Result<(), Failure> {
 /// Exits as `numax diff` does, so that a failure is never taken for a result.
 pub(crate) fn compare(args: &NodeArgs) -> Result<(), Failure> {
     let found = args.target.connect().and_then(|node| {
-        node.block_on(async |client| with_ticks("comparing", client.compare()).await).map_err(view_failure)
+        node.block_on(async |client| with_ticks("comparing", client.compare()).await).map_err(failure)
     });
     let found = found.map_err(|failure| failure.with_code(USAGE))?;
     match args.json {

@@ -63,7 +63,7 @@ pub(crate) fn run(args: &RetireArgs) -> Result<(), Failure> {
     let request = RetireRequest {
         signed: retirement.to_string(),
         timeout_ms: args.timeout.as_millis() as u64,
-        ignore_voters: args.ignore_voters && vote_checked,
+        ignore_voters: args.ignore_voters,
     };
     let activity = format!("retiring {node}");
     let retired =
@@ -87,11 +87,6 @@ pub(crate) fn run(args: &RetireArgs) -> Result<(), Failure> {
 /// Asks the running node. An id that it has never seen counts only if the authority has issued it.
 fn find(running: &Running, name: &str, authority: &Path) -> Result<FoundNode, Failure> {
     match running.block_on(async |client| client.find_node(name).await) {
-        Err(ClientError::Problem(problem)) if problem.detail.starts_with("there is no route") => {
-            Err(Failure::failed(
-                "that node runs an older numax, which cannot retire nodes; upgrade it, or ask another",
-            ))
-        }
         Err(ClientError::Problem(problem)) if problem.status == 404 => match issued::find(authority, name) {
             Ok((id, Some(_))) => Ok(FoundNode::from(KnownNode {
                 id: id.to_string(),

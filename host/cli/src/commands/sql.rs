@@ -9,7 +9,7 @@ use serde_json::{Number, Value, json};
 use super::print_checked;
 use crate::exit::{FAILED, Failure};
 use crate::progress::with_ticks;
-use crate::target::{TargetArgs, new_route_failure};
+use crate::target::{TargetArgs, failure};
 
 /// The width of the table when the output is not a terminal.
 const DEFAULT_COLUMNS: usize = 80;
@@ -47,7 +47,7 @@ pub(crate) fn run(args: &SqlArgs) -> Result<(), Failure> {
         SqlQuery { statement: statement.clone(), parameters: Some(parameters), explain: args.explain };
     let node = args.target.connect()?;
     let result = node.block_on(async |client| with_ticks("querying", client.sql(&args.module, &query)).await);
-    let result = result.map_err(new_route_failure)?;
+    let result = result.map_err(failure)?;
     print_checked(&match (args.json, args.explain) {
         (true, _) => format!("{:#}\n", json!(result)),
         (false, true) => result.plan(),
@@ -60,7 +60,7 @@ fn run_checks(args: &SqlArgs) -> Result<(), Failure> {
     let query = ChecksQuery::default();
     let results =
         node.block_on(async |client| with_ticks("checking", client.checks(&args.module, query)).await);
-    let results = results.map_err(new_route_failure)?;
+    let results = results.map_err(failure)?;
     if args.json {
         print_checked(&format!("{:#}\n", json!(results)))?;
     }

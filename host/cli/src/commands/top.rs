@@ -2,7 +2,6 @@
 
 use std::io::{IsTerminal, stdin, stdout};
 
-use numax_admin::ClientError;
 use numax_os::signals::{Listener, Signal};
 
 use crate::exit::Failure;
@@ -17,19 +16,9 @@ pub(crate) fn run(target: &TargetArgs) -> Result<(), Failure> {
     runtime()?.block_on(async {
         let client = target.client().await?;
         // A wrong address or token is reported before the screen is taken over.
-        client.get("overview", true).await.map_err(view_failure)?;
+        client.get("overview", true).await.map_err(failure)?;
         let mut signals = Listener::new(&[Signal::INTERRUPT, Signal::TERMINATE]).map_err(Failure::failed)?;
         let shown = numax_top::run(client, async || target.client().await.ok(), signals.recv()).await;
         shown.map_err(|error| Failure::failed(format!("cannot use the terminal: {error}")))
     })
-}
-
-/// For the routes that older nodes lack.
-pub(super) fn view_failure(error: ClientError) -> Failure {
-    match error {
-        ClientError::Problem(problem) if problem.status == 404 => {
-            Failure::failed("the node does not support this command; upgrade its numax, or check the URL")
-        }
-        error => failure(error),
-    }
 }

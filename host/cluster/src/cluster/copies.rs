@@ -45,7 +45,7 @@ impl Cluster {
         }
     }
 
-    /// Asks all peers whether they can store batches. Older releases never respond, so they never count.
+    /// Asks all peers whether they can store batches.
     pub(super) fn probe_copies(&mut self, fx: &mut Vec<Effect>) {
         if !self.copies.is_enabled {
             return;

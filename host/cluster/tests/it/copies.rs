@@ -25,7 +25,7 @@ fn wait_for(seq: u64, copies: CopyCount) -> Event {
     Event::AwaitCopies(vec![CopyRequest { id: seq, batches: vector(&[(1, seq)]), copies, timeout_ms: 1_000 }])
 }
 
-/// A node with two batches. Peer 2 is healthy, peer 3 is full, and peer 4 runs an older release.
+/// A node with two batches. Peer 2 is healthy, peer 3 is full, and peer 4 never responds.
 fn writer() -> Node {
     let mut node = Node::new(1, Config::default());
     for peer in 2..=4 {

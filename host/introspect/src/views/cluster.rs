@@ -21,7 +21,7 @@ pub struct ClusterFacts {
     pub links: Vec<LinkFacts>,
 }
 
-/// One node. A node that runs an older version, or has no link with this one, reports nothing about itself.
+/// One node. A node that has no link with this one reports nothing about itself.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct ClusterNode {
     /// The node id.
@@ -40,7 +40,7 @@ pub struct ClusterNode {
     pub rtt_us: Option<u64>,
     /// The numax version, if reported.
     pub version: Option<String>,
-    /// The first 8 digits of the commit of its numax, or `unknown`, if reported. Nodes before 0.2.1 report none.
+    /// The first 8 digits of the commit of its numax, or `unknown`, if reported.
     pub commit: Option<String>,
     /// The date of that commit as `YYYY-MM-DD`, if reported.
     pub commit_date: Option<String>,

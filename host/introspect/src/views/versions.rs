@@ -90,13 +90,7 @@ impl ModuleVersion {
 impl ClusterNode {
     /// The names of the modules that the node reports.
     pub fn module_names(&self) -> BTreeSet<&str> {
-        let of_older_node = self.modules.iter().flat_map(|modules| modules.keys());
-        self.versions
-            .iter()
-            .flat_map(|versions| versions.keys())
-            .chain(of_older_node)
-            .map(String::as_str)
-            .collect()
+        self.versions.iter().flat_map(|versions| versions.keys()).map(String::as_str).collect()
     }
 
     /// The version of a module on this node.
@@ -104,17 +98,11 @@ impl ClusterNode {
         if let Some(version) = self.versions.as_ref().and_then(|versions| versions.get(module)) {
             return version.row(&self.name);
         }
-        // An older node reports only the hashes of its running modules.
-        let (version, state, severity) = match self.modules.as_ref().map(|modules| modules.get(module)) {
-            Some(Some(hash)) => (short_hash(hash), "running", Severity::Ok),
-            Some(None) => ("", "absent", Severity::Warning),
-            None => ("", "unknown", Severity::Warning),
-        };
         VersionRow {
             nodes: vec![&self.name],
-            version: version.to_owned(),
-            state: state.to_owned(),
-            severity,
+            version: String::new(),
+            state: if self.versions.is_some() { "absent" } else { "unknown" }.to_owned(),
+            severity: Severity::Warning,
             trouble: None,
         }
     }
@@ -158,13 +146,11 @@ mod tests {
             } } },
             { "name": "c", "versions": { "shop": { "state": "absent", "pending": { "release": 2, "state": "fetching" } } } },
             { "name": "d", "versions": { "shop": { "sha256": "22", "release": 2, "state": "running" } } },
-            { "name": "older", "modules": { "shop": "00" } },
-            { "name": "other", "modules": {}, "versions": {} },
+            { "name": "other", "versions": {} },
             { "name": "silent" },
         ]);
         let node = |json: &serde_json::Value| ClusterNode {
             name: json["name"].as_str().unwrap().to_owned(),
-            modules: serde_json::from_value(json["modules"].clone()).unwrap(),
             versions: serde_json::from_value(json["versions"].clone()).unwrap(),
             ..ClusterNode::default()
         };
@@ -184,7 +170,6 @@ mod tests {
                 "other||absent",
                 "silent||unknown",
                 "a,d|release 2 (22)|running",
-                "older|00|running",
             ]
         );
         assert_eq!((rows[0].severity, rows[0].trouble), (Severity::Error, Some("no KEY")));

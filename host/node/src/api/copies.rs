@@ -28,7 +28,7 @@ pub(crate) fn status<'a>(node: &Node, policies: impl Iterator<Item = &'a Policy>
             let available = copies.available();
             let trouble = (available < wanted).then(|| Trouble {
                 what: format!("too few nodes for `copies`: {wanted} wanted, {available} available"),
-                next: "add nodes, or check for peers that are down, full, catching up or older".to_owned(),
+                next: "add nodes, or check for peers that are down, full or catching up".to_owned(),
             });
             CopyStatus { wanted, available: Some(available), trouble }
         }

@@ -148,9 +148,6 @@ impl RuntimeIntrospection for Modules {
         troubles.extend(node.claim_conflicts.iter().flat_map(|conflicts| conflicts.troubles()));
         let lock_status = node.lock_status();
         troubles.extend(locks::troubles(&lock_status, now_ms()));
-        if modules.values().filter_map(|status| status.module.as_ref()).any(locks::are_granted) {
-            troubles.extend(locks::old_voters(&lock_status.old_voters, voters.voters.len()));
-        }
         let queues = jobs::queues(self);
         troubles.extend(queues.troubles(now_ms()));
         let expects_peers = !node.has_only_retired_peers();
@@ -228,7 +225,7 @@ impl RuntimeIntrospection for Modules {
             durability: config.durability.value.to_string(),
             copies_wanted: copies.wanted,
             copies_available: copies.available,
-            voters: claims::voters(&voters, &lock_status.old_voters),
+            voters: claims::voters(&voters),
             majority_reachable: voters.has_majority,
             last_snapshot_ms: Some(snapshots.last_success_ms).filter(|ms| *ms > 0),
             history: node.archiver().facts(),

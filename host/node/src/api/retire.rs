@@ -164,15 +164,13 @@ impl Node {
         let known = self.known_nodes().and_then(|known| known.all().remove(&id)).unwrap_or_default();
         if inspector.responds(id, &known.addresses).await {
             let only_voter = self.guard_vote(target, &request).await?;
-            // The other node does not check the voters, and an older one would refuse the field.
-            let request = RetireRequest { ignore_voters: false, ..request };
             inspector.ask_to_retire(id, request).await.map_err(|why| not_retired(target, &why))?;
             return Ok((RetireOutcome::HandedOver, only_voter));
         }
         let is_live = |state| matches!(state, PeerState::Alive | PeerState::Suspect);
         if self.peers().iter().any(|peer| peer.id == id && is_live(peer.state)) {
             let why = "it does not respond to this node, so it cannot hand over its writes. If it is running, run the \
-                       command on it; upgrade it first if it is older. If it is lost, run the command again when \
+                       command on it. If it is lost, run the command again when \
                        `numax peers` shows it as dead";
             return Err(not_retired(target, why));
         }

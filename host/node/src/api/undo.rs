@@ -52,7 +52,7 @@ pub(crate) async fn start(
         replica,
         from_ms,
         to_ms,
-        options: Options { prefixes, write: request.write, counters_blocked: None, has_older_nodes: false },
+        options: Options { prefixes, write: request.write, counters_blocked: None },
         events: Events {
             sender: sender.clone(),
             last_progress: Mutex::new(Instant::now()),
@@ -114,10 +114,6 @@ impl Job {
             self.options.counters_blocked = Some(format!(
                 "the unreachable node {name} may have taken this counter back already; if it has not, add --ignore-unreachable"
             ));
-        }
-        if let Some(peers) = node.inspector().filter(|_| write) {
-            self.options.has_older_nodes =
-                !unreachable.is_empty() || peers.peers_history_start().await.is_none();
         }
         for (node, reason) in unreachable {
             let _ = self.events.sender.send(UndoEvent::Unreachable { node, reason }).await;

@@ -173,7 +173,7 @@ fn log(report: &Report) {
             );
         }
         Report::RecoveryWaits(members) => tracing::warn!(
-            "the locks of a retired or restored node stay locked until every member has responded; start, upgrade or retire {}",
+            "the locks of a retired or restored node stay locked until every member has responded; start or retire {}",
             members.join(", ")
         ),
         Report::Recovered(key) => {

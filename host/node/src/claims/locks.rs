@@ -63,8 +63,6 @@ pub struct LockStatus {
     pub waiting: usize,
     /// The names of the members that have yet to respond to this node's recovery.
     pub recovery_waits_for: Vec<String>,
-    /// The names of the voters whose release has no locks.
-    pub old_voters: Vec<String>,
     /// What has happened since the process started.
     pub counters: Counters,
 }
@@ -211,13 +209,11 @@ impl ClaimService {
     pub(crate) fn lock_status(&self) -> LockStatus {
         let Some(running) = self.running.get() else { return LockStatus::default() };
         let (found, membership) = self.locks.surveyed.lock().clone();
-        let mut protocol = running.protocol.lock();
-        let old_voters = protocol.claims().old_voters().into_iter().map(str::to_owned).collect();
+        let protocol = running.protocol.lock();
         LockStatus {
             locks: describe(&protocol, &found, &membership),
             waiting: protocol.waiting(),
             recovery_waits_for: protocol.recovery_waits_for(),
-            old_voters,
             counters: protocol.counters(),
         }
     }

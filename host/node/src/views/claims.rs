@@ -52,10 +52,9 @@ pub(crate) fn page(replica: &Replica, names: &Names, query: &ClaimQuery) -> Resu
     Ok(ClaimPage { claims, next: after.map(|key| escape(key.as_bytes())) })
 }
 
-pub(crate) fn voters(status: &Status, without_locks: &[String]) -> Vec<VoterFacts> {
+pub(crate) fn voters(status: &Status) -> Vec<VoterFacts> {
     let voter = |(name, state): &(String, VoterState)| VoterFacts {
         name: name.clone(),
-        too_old_for_locks: without_locks.contains(name),
         state: match state {
             VoterState::Voting => "voting",
             VoterState::CatchingUp => "catching-up",

@@ -90,32 +90,19 @@ fn trouble(oldest: &LockFacts, names: u64, missing: &[String]) -> Trouble {
         LockState::Recovering => (
             format!("{node} was retired or restored, and until every member has responded, {locked}"),
             match missing {
-                [] => "start, upgrade or retire the members that are down or older; `numax peers` lists them"
-                    .to_owned(),
-                _ => format!("start, upgrade or retire {}", missing.join(", ")),
+                [] => "start or retire the members that are down; `numax peers` lists them".to_owned(),
+                _ => format!("start or retire {}", missing.join(", ")),
             },
         ),
         LockState::Held | LockState::Attempt => (
             format!("{node} is running, but after {} {locked}", ago(oldest.since_ms)),
             format!(
-                "run `numax status` on {node}, which may be waiting for a member after a restore; upgrade {node} if it runs an \
-                 older numax; otherwise compare the nodes' clocks"
+                "run `numax status` on {node}, which may be waiting for a member after a restore; \
+                 otherwise compare the nodes' clocks"
             ),
         ),
     };
     Trouble { what, next }
-}
-
-/// The problem of a node that takes locks, if some of its `voters` cannot vote on them.
-pub(crate) fn old_voters(old: &[String], voters: usize) -> Option<Trouble> {
-    let result = match 2 * voters.saturating_sub(old.len()) > voters {
-        true => "so locks depend on the other voters",
-        false => "so locks fail",
-    };
-    (!old.is_empty()).then(|| Trouble {
-        what: format!("an older numax without locks runs on {}, {result}", old.join(", ")),
-        next: "upgrade every voter".to_owned(),
-    })
 }
 
 #[cfg(test)]
@@ -134,6 +121,6 @@ mod tests {
         assert!(stuck_holds(&holds, &[], 10_000).is_empty());
         let [Trouble { what, next }] = &stuck_holds(&holds, &[], 16_000)[..] else { panic!("one problem") };
         assert!(what.starts_with("b is running") && what.contains("event:7 of shop stays locked"), "{what}");
-        assert!(next.contains("`numax status` on b") && next.contains("upgrade b"), "{next}");
+        assert!(next.contains("`numax status` on b"), "{next}");
     }
 }

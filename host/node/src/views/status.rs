@@ -7,32 +7,14 @@ use numax_replica::Replica;
 
 use crate::backups::snapshots::SnapshotStats;
 
-/// What the timestamps of writes reveal about clocks. It covers what comparing clocks cannot find: a clock that was set
-/// back, and a peer that is too old to report its clock.
-pub(crate) fn misdated_writes(replica: &Replica, cluster: &ClusterFacts) -> Vec<Trouble> {
-    // A measured difference explains these symptoms, and names the node better.
-    if !cluster.wrong_clocks().is_empty() {
-        return Vec::new();
-    }
+/// Reports a clock that was set back, which comparing clocks cannot find.
+pub(crate) fn misdated_writes(replica: &Replica, cluster: &ClusterFacts) -> Option<Trouble> {
     let lead_ms = replica.clock_lead_ms();
-    let mut found = Vec::from_iter((lead_ms > MAX_CLOCK_SKEW_MS).then(|| Trouble {
+    // A measured difference explains this symptom, and names the node better.
+    (lead_ms > MAX_CLOCK_SKEW_MS && cluster.wrong_clocks().is_empty()).then(|| Trouble {
         what: format!("its clock was set back: its last write is dated {} in the future", skew(lead_ms)),
         next: "check the clock; until it passes that time, this node wins concurrent writes".to_owned(),
-    }));
-    let older =
-        || cluster.nodes.iter().filter(|node| node.version.is_some() && node.clock_offset_ms.is_none());
-    for (writer, by_ms) in replica.clocks().ahead {
-        let id = writer.to_string();
-        found.extend(older().find(|node| node.id == id).map(|node| Trouble {
-            what: format!(
-                "the last write of {} was dated {} ahead of this node's clock",
-                node.name,
-                skew(by_ms)
-            ),
-            next: "check both clocks; the later clock wins concurrent writes".to_owned(),
-        }));
-    }
-    found
+    })
 }
 
 pub(crate) fn failed_snapshot(stats: SnapshotStats) -> Option<Trouble> {

@@ -48,10 +48,7 @@ fn member(cluster: &ClusterFacts, node: &ClusterNode) -> Detail {
     let mut lines = vec![
         field("id", &node.id),
         field("address", format!("{address}{transport}")),
-        field(
-            "version",
-            node.build().unwrap_or_else(|| "unknown (an older numax, or no link with this node)".to_owned()),
-        ),
+        field("version", node.build().unwrap_or_else(|| "unknown (no link with this node)".to_owned())),
         field("progress", node.progress()),
     ];
     for module in node.module_names() {

@@ -1,5 +1,6 @@
 //! Counters are taken back once.
 
+use numax_crdt::{Kind, Range};
 use numax_introspect::UndoOutcome::{AlreadyRestored, ChangedAgain, NotRestored, Restored};
 use numax_undo::{KeptNotes, Options, clean_up_notes};
 
@@ -78,12 +79,28 @@ fn clean_up(node: &Node, history_start_ms: Option<u64>) -> KeptNotes {
     clean_up_notes(&node.replica, history_start_ms).unwrap()
 }
 
+/// Makes the only note, which is about the pn-counter `a`, look as if 0.2.0 had written it.
+fn rewrite_note_in_format_1(node: &Node) {
+    node.turn(|draft| {
+        draft.as_system(|draft| {
+            let map = key("__nx/undo");
+            let (field, note) = draft.map_entries(&map, &Range::default(), 1)?.items.remove(0);
+            let writer = &field[field.len() - 40..];
+            let plain = [&[Kind::PnCounter.number(), 0, 0, 0, 1, b'a'][..], writer].concat();
+            draft.map_remove(&map, &field)?;
+            draft.map_set(&map, &plain, note)
+        })
+    });
+}
+
 #[test]
 fn notes_with_keys_still_count_after_two_nodes_have_hashed_them() {
     let [one, two] = nodes();
     let period = one.during(|| add(&one, 5));
-    let with_keys = Options { has_older_nodes: true, ..options("a") };
-    let undo = one.during(|| one.undo_with(&period, with_keys, &mut Recorder::default()).unwrap());
+    let undo = one.during(|| {
+        one.undo(&period);
+        rewrite_note_in_format_1(&one);
+    });
     sync(&[&one, &two]);
     let noted = clean_up(&one, None);
     assert!(noted.has_keys);

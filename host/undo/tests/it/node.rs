@@ -126,7 +126,7 @@ impl Node {
 /// The prefixes are separated by commas.
 pub fn options(prefixes: &str) -> Options {
     let prefixes = Prefixes::parse(prefixes.split(',')).unwrap();
-    Options { prefixes, write: true, counters_blocked: None, has_older_nodes: false }
+    Options { prefixes, write: true, counters_blocked: None }
 }
 
 /// The key and the outcome of each entry, sorted by key.

@@ -8,7 +8,7 @@ use numax_admin::{Client, ClientError};
 use numax_introspect::format::printable;
 use numax_introspect::text::short_hash;
 use numax_introspect::views::ClusterFacts;
-use numax_introspect::{Activation, Check, Problem, Traffic, Upload, UploadMode, Uploaded};
+use numax_introspect::{Activation, Check, Traffic, Upload, UploadMode, Uploaded};
 use numax_node::config::LogFormat;
 use serde_json::{Value, json};
 
@@ -59,7 +59,6 @@ pub(super) async fn deploy(args: &DeployArgs, name: &str, upload: &Upload) -> Re
 
 /// Nodes may have different roles, so a member that was left out is no failure.
 async fn warn_of_other_members(name: &str, nodes: &[Staged]) {
-    // An older node lists no members.
     let lists = join_all(nodes.iter().map(|node| node.client.releases(Some(name)))).await;
     let mut members = Vec::from_iter(lists.into_iter().flatten().flat_map(|list| list.members));
     // A revocation that any node knows of comes last, and so replaces the other entries.
@@ -87,9 +86,6 @@ async fn stage_all(args: &DeployArgs, name: &str, upload: &Upload) -> Result<Vec
         let staging = async {
             // Compiling has no timeout, so a quick request first finds a node that hangs or a wrong token.
             let node: Value = client.fetch(&["node"], ()).await?;
-            if !args.check.is_empty() || args.watch > Some(0) {
-                require_checks(&client).await?;
-            }
             Ok::<_, ClientError>((node["id"].clone(), client.upload(name, upload, mode).await?))
         };
         let (id, upload) = with_ticks(&format!("{label}: uploading and compiling"), staging)
@@ -113,17 +109,6 @@ async fn stage_all(args: &DeployArgs, name: &str, upload: &Upload) -> Result<Vec
     let Some(&(code, _)) = failures.first() else { return Ok(staged) };
     let causes = String::from_iter(failures.iter().map(|(_, cause)| format!("{cause}\n")));
     Err(Failure::new(code, format!("{causes}no node was switched")))
-}
-
-/// An older node can neither run checks nor report a version's traffic. Such a node has no route for releases either.
-async fn require_checks(client: &Client) -> Result<(), ClientError> {
-    match client.releases(None).await {
-        Err(ClientError::Problem(problem)) if problem.status == 404 => Err(Problem::conflict(
-            "its numax is too old for --check and --watch; upgrade it, or leave them out",
-        )
-        .into()),
-        _ => Ok(()),
-    }
 }
 
 async fn switch_all(args: &DeployArgs, nodes: &[Staged]) -> Result<(), Failure> {
@@ -203,7 +188,7 @@ async fn roll_back(nodes: &[&Staged], cause: String) -> Failure {
 }
 
 impl Staged {
-    /// The traffic of the active version. `None` if the node is unreachable or older, or does not have the module.
+    /// The traffic of the active version. `None` if the node is unreachable, or does not have the module.
     async fn traffic(&self) -> Option<Traffic> {
         let cluster: ClusterFacts = self.client.fetch(&["cluster"], ()).await.ok()?;
         let own = cluster.nodes.into_iter().find(|node| node.is_self)?;

@@ -16,7 +16,7 @@ use serde::Serialize;
 
 use super::print_checked;
 use crate::exit::Failure;
-use crate::target::{Running, failure, new_route_failure};
+use crate::target::{Running, failure};
 pub(crate) use args::JobsArgs;
 use args::{ChangeArgs, CommonArgs, JobsCommand, ListArgs};
 
@@ -65,7 +65,7 @@ struct Session {
 impl Session {
     fn open(args: &CommonArgs) -> Result<Self, Failure> {
         let node = args.target.connect()?;
-        let mut list = node.block_on(async |client| client.queues().await).map_err(new_route_failure)?;
+        let mut list = node.block_on(async |client| client.queues().await).map_err(failure)?;
         if let Some(module) = &args.module {
             list.queues.retain(|queue| queue.module == *module);
             if list.queues.is_empty() {
@@ -221,7 +221,7 @@ fn warn_if_inactive(queue: &QueueFacts) {
     eprintln!("warning: {reason}, so its jobs wait");
 }
 
-/// Says that a removed module has left jobs behind. An older node has no list of queues, and says nothing.
+/// Says that a removed module has left jobs behind.
 pub(crate) async fn note_stored(client: &Client, module: &str) {
     let queues = client.queues().await.unwrap_or_default().queues;
     let stored = queues.iter().filter(|queue| queue.module == module).map(QueueFacts::stored).sum();

@@ -30,7 +30,5 @@ pub(crate) fn is_ignored(module: &ModuleReleases, release: &ReleaseFacts) -> boo
 }
 
 pub(crate) fn is_active(module: &ModuleReleases, release: &ReleaseFacts) -> bool {
-    // An older node reports this only as part of its progress.
-    let running = module.running.as_ref().or_else(|| module.progress.as_ref()?.running.as_ref());
-    running.is_some_and(|running| running.id == release.id)
+    module.running.as_ref().is_some_and(|running| running.id == release.id)
 }

@@ -15,7 +15,7 @@ use serde_json::json;
 
 use super::{print, print_json};
 use crate::exit::Failure;
-use crate::target::{TargetArgs, new_route_failure};
+use crate::target::{TargetArgs, failure};
 
 #[derive(Debug, Args)]
 pub(crate) struct ReleasesArgs {
@@ -31,7 +31,7 @@ pub(crate) struct ReleasesArgs {
 
 pub(crate) fn list(args: &ReleasesArgs) -> Result<(), Failure> {
     let list = args.target.connect()?.block_on(async |node| node.releases(args.module.as_deref()).await);
-    let list = list.map_err(new_route_failure)?;
+    let list = list.map_err(failure)?;
     if args.json {
         print_json(&json!(list));
         return Ok(());

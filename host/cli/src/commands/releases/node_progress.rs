@@ -14,8 +14,7 @@ const SILENCE_LIMIT: Duration = Duration::from_secs(15);
 const ROLLOUT_LIMIT: Duration = Duration::from_secs(600);
 
 pub(super) const NO_LINK: &str = "it has no direct link with the first node, so check `numax releases` there";
-pub(super) const NO_REPORT: &str =
-    "it is connected but sends no report, so its numax is too old or overloaded";
+pub(super) const NO_REPORT: &str = "it is connected but sends no report, so it may be overloaded";
 
 /// How far one node is.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -112,9 +111,6 @@ fn failed(why: &str) -> Progress {
 fn progress(node: &ClusterNode, record: &Record, waited: Waited) -> Progress {
     let versions = match &node.versions {
         _ if matches!(node.state.as_str(), "dead" | "left") => return Progress::Unreachable,
-        None if node.version.is_some() => {
-            return failed("its numax is too old to follow releases; upgrade it");
-        }
         None if node.state != "alive" => return waited.waiting_or(Progress::Unreachable),
         None if node.transport.is_none() => return waited.waiting_or(Progress::Silent(NO_LINK)),
         None => return waited.waiting_or(Progress::Silent(NO_REPORT)),
@@ -141,10 +137,7 @@ fn progress(node: &ClusterNode, record: &Record, waited: Waited) -> Progress {
         }
         (None, None) => without_release(node, waited),
         (Some(pending), _) if pending.has_failed() => {
-            let why = pending.trouble.as_deref().unwrap_or("see `numax status` there");
-            // An older node advises only to build the module again.
-            let lacks_import = why.contains("made for another numax") && !why.contains("upgrade");
-            failed(&format!("{why}{}", if lacks_import { ", or upgrade this node" } else { "" }))
+            failed(pending.trouble.as_deref().unwrap_or("see `numax status` there"))
         }
         (Some(pending), _) if waited.total < ROLLOUT_LIMIT => Progress::Working(printable(&pending.state)),
         (Some(pending), _) => failed(&format!(
@@ -174,7 +167,6 @@ fn without_release(node: &ClusterNode, waited: Waited) -> Progress {
         _ if waited.lacks_release => waited.waiting_or(failed(
             "it lags behind, and has not received the release; see `numax status` there",
         )),
-        // An older numax does not report the releases that it ignores.
         _ => waited.waiting_or(failed(
             "it has received the release, but does not follow it; check its `trusted_keys` and `numax releases` there",
         )),
@@ -208,7 +200,6 @@ mod tests {
         let switched = |state| json!({ "app": { "release": 2, "version": record.id(), "state": state, "trouble": "trap" } });
         let reporting = |versions| ClusterNode {
             state: "alive".to_owned(),
-            version: Some("0.2.0".to_owned()),
             versions: serde_json::from_value(versions).unwrap(),
             ..ClusterNode::default()
         };
@@ -217,15 +208,12 @@ mod tests {
             transport: transport.map(str::to_owned),
             ..ClusterNode::default()
         };
-        let trouble = "2 imports:\n  made for another numax";
-        let older = json!({ "app": { "pending": { "release": 2, "state": "failed", "trouble": trouble } } });
         let full =
             ClusterNode { storage_trouble: Some("its disk is full".to_owned()), ..reporting(json!({})) };
         for (node, lacks_release, at_first, at_last) in [
             (silent("suspect", None), false, "waiting", "unreachable"),
             (silent("alive", None), false, "waiting", "no direct link"),
-            (silent("alive", Some("quic")), false, "waiting", "too old or overloaded"),
-            (reporting(json!(null)), false, "too old", "too old"),
+            (silent("alive", Some("quic")), false, "waiting", "overloaded"),
             (reporting(json!({})), false, "waiting", "trusted_keys"),
             (reporting(json!({})), true, "waiting", "lags behind"),
             (full, true, "disk", "disk"),
@@ -244,7 +232,6 @@ mod tests {
             ),
             (reporting(pending("compiling")), false, "compiling", "failed: it is still compiling"),
             (reporting(pending("failed")), false, "no KEY", "no KEY"),
-            (reporting(older), false, "2 imports: made for", "another numax, or upgrade this node"),
             (reporting(switched("failing")), false, "waiting", "failed: the new version is failing: trap"),
             (reporting(switched("stopped")), false, "is stopped", "is stopped"),
             (reporting(switched("running")), false, "switched", "switched"),

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use crate::exit::{DENIED, Failure};
 use crate::progress::{note, with_ticks};
-use crate::target::{TargetsArgs, exit_code, failure, new_route_failure, reason};
+use crate::target::{TargetsArgs, exit_code, failure, reason};
 
 /// Publishes the records of one module through one node.
 pub(crate) struct Publisher {
@@ -69,7 +69,7 @@ impl Publisher {
 
     /// Fails if the node does not trust the key, so that no file is sent in vain.
     pub(crate) async fn known(&self) -> Result<Known, Failure> {
-        let list = self.client.releases(Some(&self.module)).await.map_err(new_route_failure)?;
+        let list = self.client.releases(Some(&self.module)).await.map_err(failure)?;
         let id = self.key.id().to_string();
         if !list.trusted_keys.contains(&id) {
             return Err(Failure::new(

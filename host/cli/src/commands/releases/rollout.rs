@@ -71,10 +71,8 @@ impl<'a> Rollout<'a> {
             ..ClusterNode::default()
         }));
         let is_revoked = |node: &ClusterNode| members.iter().any(|it| it.revoked && it.id == node.id);
-        // An older node lists no members.
-        let is_finished_command = |node: &ClusterNode| {
-            node.state == "left" && !members.is_empty() && members.iter().all(|it| it.id != node.id)
-        };
+        let is_finished_command =
+            |node: &ClusterNode| node.state == "left" && members.iter().all(|it| it.id != node.id);
         let counts = |node: &&ClusterNode| !is_revoked(node) && !is_finished_command(node);
         for node in cluster.nodes.iter().chain(&unlisted).filter(counts) {
             let old = before.remove(&node.id).map(|(_, progress)| progress);

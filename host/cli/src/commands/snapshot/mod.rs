@@ -7,7 +7,6 @@ mod restore_id;
 
 use std::path::Path;
 
-use numax_admin::ClientError;
 use numax_introspect::format::size;
 use numax_introspect::{ListedSnapshot, SnapshotFacts};
 use numax_node::config::{NodeConfig, load};
@@ -184,11 +183,8 @@ fn list(place: &Place, remote: &RemoteArgs, verify: bool) -> Result<(), Failure>
     if requested_location(&config).is_none()
         && let Some(node) = Running::of(datastore)?
     {
-        match node.block_on(async |node| node.snapshots(verify).await) {
-            // A node of an older release does not have this route.
-            Err(ClientError::Problem(problem)) if problem.status == 404 => {}
-            listed => return print_list(&listed.map_err(Failure::failed)?, "on this node", place.json),
-        }
+        let listed = node.block_on(async |node| node.snapshots(verify).await).map_err(Failure::failed)?;
+        return print_list(&listed, "on this node", place.json);
     }
     let repository = config.snapshots().map_err(failed)?;
     // The folder of a datastore that is not there has a mistyped name; any other may be about to be made.

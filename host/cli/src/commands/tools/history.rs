@@ -9,7 +9,7 @@ use super::args::HistoryArgs;
 use crate::commands::{print, print_json};
 use crate::exit::Failure;
 use crate::progress::with_ticks;
-use crate::target::{Running, new_route_failure};
+use crate::target::{Running, failure};
 
 pub(crate) fn run(args: &HistoryArgs) -> Result<(), Failure> {
     let (key, family, from) = (args.key.clone(), args.family.clone(), args.from.clone());
@@ -30,17 +30,7 @@ pub(super) fn ask<T>(
     node: &Running,
     request: impl AsyncFnOnce(&Client) -> Result<T, ClientError>,
 ) -> Result<T, Failure> {
-    node.block_on(async |node| with_ticks("reading the history", request(node)).await).map_err(|error| {
-        match error {
-            // Older nodes refuse every parameter that they do not know.
-            ClientError::Problem(problem)
-                if problem.status == 400 && problem.detail.contains("unknown field `at`") =>
-            {
-                Failure::failed("the node does not support --at; upgrade its numax")
-            }
-            error => new_route_failure(error),
-        }
-    })
+    node.block_on(async |node| with_ticks("reading the history", request(node)).await).map_err(failure)
 }
 
 pub(super) fn warn(notes: &[String]) {

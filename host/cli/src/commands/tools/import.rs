@@ -36,13 +36,7 @@ impl Destination {
 
     fn send(&self, text: &Bytes, options: ImportOptions) -> Result<Imported, ClientError> {
         match self {
-            Self::Node(node) => match node.block_on(async |node| node.import(text.clone(), options).await) {
-                // An older node has no preview, and only checks the lines.
-                Err(ClientError::Problem(problem)) if problem.status == 400 && options.preview => {
-                    self.send(text, ImportOptions { preview: false, ..options })
-                }
-                result => result,
-            },
+            Self::Node(node) => node.block_on(async |node| node.import(text.clone(), options).await),
             Self::Datastore(open) => Ok(open.0.block_on(open.1.import(text.clone(), options))?),
         }
     }

@@ -7,14 +7,13 @@ use std::io::Write;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use numax_admin::ClientError;
 use numax_history::parse_zoned_time;
 use numax_introspect::format::{counted, printable};
 use numax_introspect::{UndoEvent, UndoRequest};
 
 use crate::exit::{Failure, USAGE};
 use crate::progress::note;
-use crate::target::{TargetArgs, new_route_failure};
+use crate::target::{TargetArgs, failure};
 
 /// The pause between two lines of progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
@@ -54,14 +53,13 @@ struct Facts {
 }
 
 pub(crate) fn run(args: &UndoArgs) -> Result<(), Failure> {
-    // The node checks the times too, unless it runs an older numax.
+    // The node checks the times too, unless it runs 0.2.2.
     for time in args.to.iter().chain([&args.from]) {
         parse_zoned_time(time, 0).map_err(Failure::usage)?;
     }
     let request = UndoRequest {
         from: args.from.clone(),
         to: args.to.clone(),
-        // A single prefix is sent in the form that older nodes know.
         prefix: args.prefixes.first().cloned(),
         prefixes: args.prefixes.iter().skip(1).cloned().collect(),
         write: args.yes,
@@ -94,12 +92,7 @@ pub(crate) fn run(args: &UndoArgs) -> Result<(), Failure> {
         UndoEvent::Finished(_) | UndoEvent::Failed { .. } => {}
     };
     let result = args.target.connect()?.block_on(async |client| client.undo(&request, show).await);
-    let result = result.map_err(|error| match error {
-        ClientError::Problem(problem) if problem.detail.contains("unknown field `prefixes`") => Failure::failed(
-            "that node runs an older numax, which takes only one --prefix; nothing was changed. Upgrade it, or ask another node",
-        ),
-        error => new_route_failure(error),
-    });
+    let result = result.map_err(failure);
     let Some((from, to)) = &facts.period else { return result.map(drop) };
     if args.json {
         json.finish(args, &facts, result.as_ref())?;

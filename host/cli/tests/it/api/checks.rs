@@ -1,12 +1,10 @@
 //! `--check` and the watch under traffic, for a deployment node by node.
 
-use std::io::{BufRead, BufReader, Write};
-use std::net::TcpListener;
 use std::sync::OnceLock;
 
 use serde_json::json;
 
-use super::support::{EMPTY, Node, Site, TOKEN, fetch, guest, policy};
+use super::support::{Node, Site, fetch, guest, policy};
 use crate::program::{Ended, run_with};
 
 /// The guest writes the counter `visits`.
@@ -83,25 +81,4 @@ fn rising_denials_or_errors_roll_every_node_back() {
         .expect(1, &["5xx responses rose"]);
     nodes[0].page("/caught").expect(200, "fine");
     under_load(&nodes[0], "/caught", || site.numax(&format!("{DEPLOY} --watch 0"))).expect(0, &[]);
-}
-
-#[test]
-fn a_node_without_checks_is_refused_before_the_upload() {
-    let (site, listener) = (Site::new(), TcpListener::bind("127.0.0.1:0").unwrap());
-    site.write_app(EMPTY, "1");
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    // An older node knows `GET node`, and has no route for releases.
-    std::thread::spawn(move || {
-        for (stream, status) in listener.incoming().flatten().zip([200, 404]) {
-            BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
-            let body = json!({ "status": status, "detail": "there is no route" }).to_string();
-            let _ = write!(&stream, "HTTP/1.1 {status} \r\ncontent-length: {}\r\n\r\n{body}", body.len());
-        }
-    });
-    run_with(
-        site.path(),
-        &["deploy", "app.wasm", "--check", "/", "--node", &url],
-        &[("NX_API_TOKEN", TOKEN)],
-    )
-    .expect(1, &["too old for --check", "no node was switched"]);
 }

@@ -197,12 +197,10 @@ fn a_record_and_its_claim_come_back_together_or_the_claim_stays_with_its_owner()
 }
 
 #[test]
-fn a_counters_note_holds_its_key_only_while_a_node_may_be_older() {
+fn a_counters_note_holds_no_key_even_while_a_node_is_down() {
     let site = Site::new();
     let a = site.serve("a", "--node-name a --listen 127.0.0.1:0");
-    let start_b =
-        || site.serve("b", &format!("--node-name b --listen 127.0.0.1:0 --peer {}", a.listener("cluster")));
-    let b = start_b();
+    let b = site.serve("b", &format!("--node-name b --listen 127.0.0.1:0 --peer {}", a.listener("cluster")));
     until("both are ready", || [&a, &b].iter().all(|node| node.call("GET ready", "").status == 200));
     let from = moment();
     for key in ["shop:ada", "shop:bob"] {
@@ -215,11 +213,10 @@ fn a_counters_note_holds_its_key_only_while_a_node_may_be_older() {
 
     drop(b);
     site.numax(&format!("{undo} --prefix shop:bob --ignore-unreachable --data a")).expect(0, &[]);
-    assert!(notes().contains("shop:bob"));
-    let _b = start_b();
-    until("the key is replaced by its hash", || !notes().contains("shop:"));
-    let again = site.numax(&format!("{undo} --prefix shop: --data a")).expect(0, &[]).out;
-    assert_eq!(again, "restored 0 entries; 2 already restored\n");
+    assert!(!notes().contains("shop:"));
+    let again =
+        site.numax(&format!("{undo} --prefix shop: --ignore-unreachable --data a")).expect(0, &[]).out;
+    assert!(again.contains("restored 0 entries; 2 already restored"), "{again}");
 }
 
 #[test]

@@ -251,24 +251,6 @@ fn a_turn_is_not_confirmed_after_a_forced_release() {
 }
 
 #[test]
-fn one_old_voter_does_no_harm_and_an_error_names_two() {
-    let mut world = World::new();
-    for node in [2, 1] {
-        let turn = world.lock(0, "seat");
-        world.finish(0, turn);
-        assert_eq!(world.confirmed[&turn], Ok(()));
-        world.nodes[node].is_old = true;
-        world.restart(node, 1);
-        world.pass(1_000);
-    }
-    let turn = world.lock(0, "seat");
-    world.pass(5_100);
-    let why = &world.refused[&turn];
-    assert!(why.contains("b runs an older numax") && why.contains("c runs an older numax"), "{why}");
-    assert!(world.is_free() && world.nodes[0].locks.claims().status(0).has_majority == Some(true));
-}
-
-#[test]
 fn a_closing_node_refuses_turns_and_releases_after_the_running_one() {
     let mut world = World::new();
     let (running, waiting) = (world.lock(0, "seat"), world.lock(0, "seat"));

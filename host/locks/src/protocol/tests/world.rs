@@ -20,8 +20,6 @@ pub struct Node {
     pub core: Core,
     /// By how much its wall clock is ahead.
     pub skew_ms: u64,
-    /// Whether it acts as an older release: it drops all that concerns locks, and its beacons end one byte earlier.
-    pub is_old: bool,
     seat: Option<Seat>,
     log: Vec<Arc<Applied>>,
 }
@@ -69,7 +67,6 @@ impl World {
                 locks: protocol(node, None, 1, node as u64),
                 core,
                 skew_ms: 0,
-                is_old: false,
                 seat: None,
                 log: Vec::new(),
             }
@@ -240,14 +237,9 @@ impl World {
     fn carry_out_vote(&mut self, node: usize, effect: Vote) {
         let (mut draft, reader) = (self.draft(node), self.nodes[node].core.reader());
         let event = match effect {
-            Vote::Send { peer, mut body } => {
+            Vote::Send { peer, body } => {
                 let to = usize::from(peer.0[0]);
-                if body[0] == 0 && self.nodes[usize::from(body[1])].is_old && body.ends_with(b"L") {
-                    body.truncate(body.len() - 1);
-                }
-                let is_lock = body[0] == b'L'
-                    || body.windows(rows::LOCK_PREFIX.len()).any(|it| it == rows::LOCK_PREFIX.as_bytes());
-                if self.is_linked(node, to) && !(is_lock && self.nodes[to].is_old) {
+                if self.is_linked(node, to) {
                     self.events.push_back((to, Event::Vote(VoteEvent::Message { peer: id(node), body })));
                 }
                 return;
