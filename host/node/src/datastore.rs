@@ -6,9 +6,12 @@ use std::time::Duration;
 
 use numax_config::{self as config, NodeConfig};
 use numax_crdt::NodeId;
+use numax_introspect::Trouble;
 use numax_net::ClusterName;
 use numax_os::files::Space;
-use numax_replica::{CoreConfig, Durability, Health, OpenError, Replica, ReplicaConfig, Trouble};
+use numax_replica::{
+    CoreConfig, Durability, Health, OpenError, Replica, ReplicaConfig, Trouble as StorageTrouble,
+};
 use numax_runtime::Deterministic;
 use numax_store::Engine;
 use parking_lot::Mutex;
@@ -120,7 +123,7 @@ impl Datastore {
     pub(crate) async fn needs_restart(&self) {
         self.wait().await;
         let has_failed = |open: &Open| {
-            open.replica.health() != Health::Ok && open.replica.trouble() != Some(Trouble::DiskFull)
+            open.replica.health() != Health::Ok && open.replica.trouble() != Some(StorageTrouble::DiskFull)
         };
         while !self.opened().is_some_and(has_failed) {
             tokio::time::sleep(HEALTH_INTERVAL).await;
@@ -130,6 +133,34 @@ impl Datastore {
     /// What is open, if anything.
     pub(crate) fn opened(&self) -> Option<&Open> {
         self.open.get()
+    }
+
+    /// The problem of a log that has failed, which makes the datastore read-only.
+    pub(crate) fn log_trouble(&self) -> Option<Trouble> {
+        let Health::ReadOnly(reason) = self.opened()?.replica.health() else { return None };
+        Some(Trouble {
+            what: format!("it refuses writes: {reason}"),
+            next: "fix the cause, and restart the node".to_owned(),
+        })
+    }
+
+    /// The problem of the disk or of the storage engine.
+    pub(crate) fn storage_trouble(&self) -> Option<Trouble> {
+        let (what, next) = match self.opened()?.replica.trouble()? {
+            StorageTrouble::DiskFull => (
+                "its disk is nearly full, so it refuses writes",
+                "free some space; the node then accepts writes again",
+            ),
+            StorageTrouble::RowsDamaged => (
+                "rows are damaged, and it is fetching them from peers",
+                "if this persists, restart the node to rebuild them from its log",
+            ),
+            StorageTrouble::EngineFails | StorageTrouble::EngineBlocksWrites => (
+                "it cannot write rows to its storage engine",
+                "its log says why; if this persists, restart the node",
+            ),
+        };
+        Some(Trouble { what: what.to_owned(), next: next.to_owned() })
     }
 
     async fn open_now(&self) -> Result<Open, NodeError> {

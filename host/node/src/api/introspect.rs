@@ -2,73 +2,36 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use numax_inspector::Report;
-use numax_introspect::format::{counted, now_ms};
+use numax_introspect::format::now_ms;
 use numax_introspect::problem::unavailable;
 use numax_introspect::views::{
     ClusterFacts, Comparison, Convergence, OperationPage, OperationQuery, Overview, Sample, SummaryPage,
     SummaryQuery, ValueDetail,
 };
 use numax_introspect::{
-    Build, CheckResults, ChecksQuery, ClaimPage, ClaimQuery, JobDetail, JobPage, JobQuery, KeyPage, KeyQuery,
-    ListedSnapshot, LockList, LogRecord, MemberFacts, ModuleFacts, NodeFacts, NodeState, Problem, QueueList,
-    RuntimeIntrospection, SettingFacts, SnapshotFacts, SqlQuery, SqlResult, TelemetryReport, Trouble,
-    ValueFacts, ValueQuery,
+    CheckResults, ChecksQuery, ClaimPage, ClaimQuery, JobDetail, JobPage, JobQuery, KeyPage, KeyQuery,
+    ListedSnapshot, LockList, LogRecord, MemberFacts, ModuleFacts, NodeFacts, Problem, QueueList,
+    RuntimeIntrospection, SettingFacts, SnapshotFacts, SqlQuery, SqlResult, TelemetryReport, ValueFacts,
+    ValueQuery,
 };
+use numax_net::NetHandle;
 use numax_net::ca::days_left;
-use numax_net::{NetHandle, Troubles};
-use numax_replica::Health;
 use numax_runtime::PeerState;
 use numax_snapshots::{Found, Snapshot, quiet};
 use numax_store_tools::DatastoreError;
 use numax_store_tools::store::Store;
-use numax_supervisor::{State, Status, needs_voters};
+use numax_supervisor::Status;
 
+use crate::api::node_facts;
 use crate::background::telemetry;
 use crate::modules::Modules;
-use crate::views::status::{failed_snapshot, misdated_writes};
-use crate::views::{claims, jobs, locks, members};
+use crate::views::status::misdated_writes;
+use crate::views::{claims, jobs, locks};
 
 const JOBS_TIMEOUT: Duration = Duration::from_millis(500);
-
-fn of_datastore(trouble: numax_replica::Trouble) -> Trouble {
-    use numax_replica::Trouble::{DiskFull, EngineBlocksWrites, EngineFails, RowsDamaged};
-    let (what, next) = match trouble {
-        DiskFull => (
-            "its disk is nearly full, so it refuses writes",
-            "free some space; the node then accepts writes again",
-        ),
-        RowsDamaged => (
-            "rows are damaged, and it is fetching them from peers",
-            "if this persists, restart the node to rebuild them from its log",
-        ),
-        EngineFails | EngineBlocksWrites => (
-            "it cannot write rows to its storage engine",
-            "its log says why; if this persists, restart the node",
-        ),
-    };
-    Trouble { what: what.to_owned(), next: next.to_owned() }
-}
-
-fn of_network(net: &NetHandle, expects_peers: bool) -> Vec<Trouble> {
-    let trouble = |what: &str, next: String| Trouble { what: what.to_owned(), next };
-    let Troubles { files, ended, alone } = net.troubles();
-    let ends = net.certificate_ends();
-    let certificate = days_left(ends).map(|days| match ends > SystemTime::now() {
-        true => format!("its certificate expires within {} days", days + 1),
-        false => "its certificate has expired, so peers reject it".to_owned(),
-    });
-    let renew = "renew it with `numax ca renew`, or with a new `numax ca invite` and `numax join`";
-    let all = [
-        alone.filter(|_| expects_peers).map(|why| trouble("none of its peers is connected", why)),
-        ended.map(|why| trouble("a peer has refused it", why)),
-        certificate.map(|what| trouble(&what, renew.to_owned())),
-        files.map(|why| trouble("it cannot load a changed file in its `identity` folder", why)),
-    ];
-    all.into_iter().flatten().collect()
-}
 
 impl Modules {
     /// The node's facts, with the problems that the peers' reports reveal.
@@ -85,153 +48,7 @@ impl Modules {
 #[async_trait::async_trait]
 impl RuntimeIntrospection for Modules {
     fn node(&self) -> NodeFacts {
-        let (node, config) = (self.node(), self.config());
-        let open = node.datastore.opened();
-        let modules = self.all();
-        let read_only = open.and_then(|open| match open.replica.health() {
-            Health::ReadOnly(reason) => Some(reason),
-            Health::Ok => None,
-        });
-        let starts = self.started().elapsed().is_ok_and(|up| up < config.wait_before_run.value)
-            || self.is_in_startup()
-            // A module that is added at run time must not take the others out of a load balancer.
-            || modules.iter().any(|(name, status)| status.is_awaited() && !self.is_changing(name));
-        let none_serves = !modules.is_empty() && !modules.values().any(Status::can_serve);
-        let store_trouble = open.and_then(|open| open.replica.trouble());
-        let for_releases = self.releases().node_state(&modules);
-        let state = match store_trouble {
-            _ if read_only.is_some() => NodeState::ReadOnly,
-            _ if node.is_revoked() => NodeState::Revoked,
-            _ if node.is_retiring() => NodeState::Retiring,
-            Some(numax_replica::Trouble::DiskFull) => NodeState::DiskFull,
-            Some(numax_replica::Trouble::EngineBlocksWrites) => NodeState::EngineFailing,
-            _ if self.is_stopping() => NodeState::Stopping,
-            _ if !node.is_caught_up() => NodeState::CatchingUp,
-            _ if starts => NodeState::Starting,
-            _ if node.is_behind_after_restart() => NodeState::CatchingUp,
-            _ if none_serves && for_releases.is_none() => NodeState::Unavailable,
-            _ => for_releases.unwrap_or(NodeState::Ready),
-        };
-        let mut troubles = Vec::new();
-        if let Some(reason) = read_only {
-            troubles.push(Trouble {
-                what: format!("it refuses writes: {reason}"),
-                next: "fix the cause, and restart the node".to_owned(),
-            });
-        }
-        troubles.extend(node.waits_for_first_peer().then(members::no_first_peer));
-        if state == NodeState::Revoked {
-            troubles.push(Trouble {
-                what: "it is revoked, so it refuses replicated writes".to_owned(),
-                next: "stop it; the machine can rejoin with a new datastore and `numax join`".to_owned(),
-            });
-        }
-        if let Some(differing @ 1..) = node.inspector().map(|inspector| inspector.differing_values()) {
-            troubles.push(Trouble {
-                what: format!("{} between nodes", counted(differing, "value differs", "values differ")),
-                next: "`numax compare` shows the rows and what to do".to_owned(),
-            });
-        }
-        troubles.extend(self.releases().troubles(&modules));
-        if state == NodeState::Unavailable && none_serves {
-            troubles.push(Trouble {
-                what: "none of its modules is running".to_owned(),
-                next: "`numax modules` shows why; `numax start` starts a stopped module".to_owned(),
-            });
-        }
-        troubles.extend(store_trouble.map(of_datastore));
-        let loaded = modules.values().filter_map(|status| status.module.as_ref());
-        let copies = crate::api::copies::status(node, loaded.map(|module| module.grant().policy()));
-        troubles.extend(copies.trouble);
-        let voters = node.voters();
-        troubles.extend(claims::troubles(&voters));
-        troubles.extend(node.claim_conflicts.iter().flat_map(|conflicts| conflicts.troubles()));
-        let lock_status = node.lock_status();
-        troubles.extend(locks::troubles(&lock_status, now_ms()));
-        let queues = jobs::queues(self);
-        troubles.extend(queues.troubles(now_ms()));
-        let expects_peers = !node.has_only_retired_peers();
-        troubles.extend(node.net().into_iter().flat_map(|net| of_network(net, expects_peers)));
-        troubles.extend(node.settings().borrow().pending.iter().map(|what| Trouble {
-            // An error goes on to quote the file, which may hold secrets.
-            what: what.lines().next().unwrap_or_default().to_owned(),
-            next: "run `numax config validate`, then restart the node".to_owned(),
-        }));
-        troubles.extend(self.audit_failure().map(|why| Trouble {
-            what: format!("its audit log is losing records: {why}"),
-            next: "fix that file or its reader; logging then resumes".to_owned(),
-        }));
-        let own_name = config.node_name.value.as_deref().unwrap_or_default();
-        // A revoked node hears from no member, and must not advise to retire them.
-        if state != NodeState::Revoked {
-            let is_revoked = |id| node.net().is_some_and(|net| net.is_revoked(id));
-            troubles.extend(members::down(&node.members(), own_name, is_revoked));
-        }
-        for (name, status) in &modules {
-            if status.state == State::Starting && !status.is_awaited() {
-                let next = "its log may say what it waits for".to_owned();
-                troubles.push(Trouble { what: format!("{name} is still in its `init`"), next });
-            }
-            if let (true, Some(why)) = (status.state.has_run(), &status.refused) {
-                let next = format!(
-                    "fix the cause and run `numax reload {name}`; after a restart, the old version would be gone"
-                );
-                let why = why.strip_prefix(&format!("{name}: ")).unwrap_or(why);
-                troubles.push(Trouble { what: format!("{name} was not reloaded: {why}"), next });
-            }
-            if let (State::Restarting | State::Failing, Some(trouble)) = (status.state, &status.trouble) {
-                let next = "the node keeps retrying; `numax modules` shows the module's state".to_owned();
-                let trouble = trouble.strip_prefix(&format!("{name}: ")).unwrap_or(trouble);
-                troubles.push(Trouble { what: format!("{name} has failed: {trouble}"), next });
-            }
-            if node.lacks_voters() && status.module.as_ref().is_some_and(needs_voters) {
-                troubles.push(claims::no_voters(name));
-            }
-            troubles.extend(status.handler_troubles(&queues));
-        }
-        for name in modules.keys() {
-            troubles.extend(self.tables(name).and_then(|tables| tables.database.failure).map(|why| {
-                Trouble {
-                    what: format!("{name} cannot update its tables, so its queries fail: {why}"),
-                    next: "fix the cause; the node keeps retrying".to_owned(),
-                }
-            }));
-        }
-        let snapshots = node.snapshots().stats();
-        troubles.extend(failed_snapshot(snapshots));
-        troubles.extend(node.snapshots().troubles());
-        troubles.extend(node.archiver().troubles());
-        let cluster = node.cluster_address().and_then(|address| address.listen);
-        let http = self.http_address().map(|address| config.http_url(config.http_front.unwrap_or(address)));
-        let listeners = [("http", http), ("cluster", cluster.map(|address| address.to_string()))];
-        let disk = numax_os::files::Space::of(node.datastore());
-        NodeFacts {
-            id: open.map(|open| open.node.to_string()),
-            name: config.node_name.value.clone(),
-            version: Build::current().version,
-            commit: Build::current().commit,
-            commit_date: Build::current().commit_date,
-            started_ms: ms(self.started()),
-            state,
-            troubles,
-            cluster: node.net().map(|net| net.cluster().to_string()),
-            certificate_end_ms: node.net().map(|net| ms(net.certificate_ends())),
-            listeners: listeners
-                .into_iter()
-                .filter_map(|(name, at)| Some((name, at?)))
-                .collect::<BTreeMap<_, _>>(),
-            datastore: std::path::absolute(node.datastore()).unwrap_or_default(),
-            engine: open.map(|open| open.replica.engine().name()),
-            durability: config.durability.value.to_string(),
-            copies_wanted: copies.wanted,
-            copies_available: copies.available,
-            voters: claims::voters(&voters),
-            majority_reachable: voters.has_majority,
-            last_snapshot_ms: Some(snapshots.last_success_ms).filter(|ms| *ms > 0),
-            history: node.archiver().facts(),
-            log_budget: open.map_or(config.op_log_budget.value.0, |open| open.log_budget),
-            disk_free: disk.ok().map(|disk| disk.free),
-        }
+        node_facts::collect(self)
     }
 
     async fn diagnose(&self) -> NodeFacts {
@@ -466,9 +283,4 @@ pub fn snapshot_facts(snapshot: &Snapshot) -> SnapshotFacts {
         row_bytes: manifest.row_bytes,
         program: manifest.program,
     }
-}
-
-fn ms(time: SystemTime) -> u64 {
-    let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }

@@ -6,6 +6,7 @@ pub(crate) mod import;
 pub(crate) mod introspect;
 pub(crate) mod jobs;
 pub(crate) mod meters;
+pub(crate) mod node_facts;
 pub(crate) mod release_claim;
 pub(crate) mod release_lock;
 pub(crate) mod retire;

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use numax_config::NodeConfig;
 use numax_introspect::Trouble;
+use numax_introspect::format::ago;
 use numax_replica::at_rest::now_ms;
 use numax_snapshots::{
     CreateOptions, Found, Inventory, Manifest, Repository, Snapshot, SnapshotError, quiet,
@@ -142,7 +143,12 @@ impl Snapshots {
 
     /// What an operator should know about the snapshots that are there, and those that are not.
     pub(crate) fn troubles(&self) -> Vec<Trouble> {
-        let Some(open) = self.datastore.opened() else { return Vec::new() };
+        let stats = self.stats();
+        let failed = (stats.last_failure_ms > stats.last_success_ms).then(|| Trouble {
+            what: format!("its last snapshot failed {} ago", ago(stats.last_failure_ms)),
+            next: "run `numax snapshot create` to try again and see the error".to_owned(),
+        });
+        let Some(open) = self.datastore.opened() else { return failed.into_iter().collect() };
         let inventory = self.inventory.lock();
         let lost = inventory.lost().map(|place| Trouble {
             what: format!("its newest snapshot, {place}, is missing or incomplete"),
@@ -158,7 +164,7 @@ impl Snapshots {
             next: "let the node catch up, or restore that snapshot; delete it if those writes are not wanted"
                 .to_owned(),
         });
-        lost.into_iter().chain(kept).chain(self.schedule_failure.lock().clone()).collect()
+        failed.into_iter().chain(lost).chain(kept).chain(self.schedule_failure.lock().clone()).collect()
     }
 
     /// Checks the snapshots now, for an operator who asks. It gives up on a slow location, and while a snapshot is being written.

@@ -4,8 +4,12 @@ pub(crate) mod added_peers;
 mod discovery;
 pub(crate) mod membership;
 
+use std::time::SystemTime;
+
 use numax_config::{CongestionControl, NodeConfig, Transport};
-use numax_net::{ClusterName, Net, NetConfig, NetEvents, NetHandle, PeerAddr, Protocol};
+use numax_introspect::Trouble;
+use numax_net::ca::days_left;
+use numax_net::{ClusterName, Net, NetConfig, NetEvents, NetHandle, PeerAddr, Protocol, Troubles};
 use numax_tasks::spawn_blocking;
 use tokio::sync::watch::Receiver;
 
@@ -20,6 +24,25 @@ pub(crate) async fn start(
     let started = spawn_blocking(move || start_blocking(in_force, stored)).await;
     started
         .map_err(|error| NodeError::Internal(format!("the task that starts the network failed: {error}")))?
+}
+
+/// The problems of the links and the certificate. Being alone is a problem only for a node that `expects_peers`.
+pub(crate) fn troubles(net: &NetHandle, expects_peers: bool) -> Vec<Trouble> {
+    let trouble = |what: &str, next: String| Trouble { what: what.to_owned(), next };
+    let Troubles { files, ended, alone } = net.troubles();
+    let ends = net.certificate_ends();
+    let certificate = days_left(ends).map(|days| match ends > SystemTime::now() {
+        true => format!("its certificate expires within {} days", days + 1),
+        false => "its certificate has expired, so peers reject it".to_owned(),
+    });
+    let renew = "renew it with `numax ca renew`, or with a new `numax ca invite` and `numax join`";
+    let all = [
+        alone.filter(|_| expects_peers).map(|why| trouble("none of its peers is connected", why)),
+        ended.map(|why| trouble("a peer has refused it", why)),
+        certificate.map(|what| trouble(&what, renew.to_owned())),
+        files.map(|why| trouble("it cannot load a changed file in its `identity` folder", why)),
+    ];
+    all.into_iter().flatten().collect()
 }
 
 fn start_blocking(

@@ -1,7 +1,7 @@
-//! The problems that `numax status` shows about the other members.
+//! The problems that `numax status` shows about a node's cluster and its members.
 
 use numax_crdt::NodeId;
-use numax_inspector::{advice_for_down, is_down};
+use numax_inspector::{Inspector, advice_for_down, is_down};
 use numax_introspect::Trouble;
 use numax_introspect::format::counted;
 use numax_runtime::{PeerState, PeerView};
@@ -15,6 +15,23 @@ pub(crate) fn no_first_peer() -> Trouble {
         what: "it has no data yet, and is not ready until it has met a peer".to_owned(),
         next: "start another member; the first node of a cluster needs no --peer".to_owned(),
     }
+}
+
+/// The problem of a node that its cluster has revoked.
+pub(crate) fn revoked() -> Trouble {
+    Trouble {
+        what: "it is revoked, so it refuses replicated writes".to_owned(),
+        next: "stop it; the machine can rejoin with a new datastore and `numax join`".to_owned(),
+    }
+}
+
+/// The problem of values that a comparison has found to differ.
+pub(crate) fn differing_values(inspector: &Inspector) -> Option<Trouble> {
+    let differing = inspector.differing_values();
+    (differing > 0).then(|| Trouble {
+        what: format!("{} between nodes", counted(differing, "value differs", "values differ")),
+        next: "`numax compare` shows the rows and what to do".to_owned(),
+    })
 }
 
 /// One problem for each member that is down.

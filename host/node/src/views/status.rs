@@ -1,11 +1,9 @@
-//! The problems that `numax status` shows about timestamps and snapshots.
+//! The problems that `numax status` shows about the node as a whole.
 
+use numax_config::NodeConfig;
 use numax_introspect::Trouble;
-use numax_introspect::format::ago;
 use numax_introspect::views::{ClusterFacts, MAX_CLOCK_SKEW_MS, skew};
 use numax_replica::Replica;
-
-use crate::backups::snapshots::SnapshotStats;
 
 /// Reports a clock that was set back, which comparing clocks cannot find.
 pub(crate) fn misdated_writes(replica: &Replica, cluster: &ClusterFacts) -> Option<Trouble> {
@@ -17,9 +15,19 @@ pub(crate) fn misdated_writes(replica: &Replica, cluster: &ClusterFacts) -> Opti
     })
 }
 
-pub(crate) fn failed_snapshot(stats: SnapshotStats) -> Option<Trouble> {
-    (stats.last_failure_ms > stats.last_success_ms).then(|| Trouble {
-        what: format!("its last snapshot failed {} ago", ago(stats.last_failure_ms)),
-        next: "run `numax snapshot create` to try again and see the error".to_owned(),
-    })
+/// One problem for each change of the settings file that has not taken effect.
+pub(crate) fn pending_settings(config: &NodeConfig) -> Vec<Trouble> {
+    let trouble = |what: &String| Trouble {
+        // An error goes on to quote the file, which may hold secrets.
+        what: what.lines().next().unwrap_or_default().to_owned(),
+        next: "run `numax config validate`, then restart the node".to_owned(),
+    };
+    config.pending.iter().map(trouble).collect()
+}
+
+pub(crate) fn no_running_module() -> Trouble {
+    Trouble {
+        what: "none of its modules is running".to_owned(),
+        next: "`numax modules` shows why; `numax start` starts a stopped module".to_owned(),
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use numax_introspect::{Check, Problem, QueueList, Traffic, Trouble};
+use numax_introspect::{Check, Problem, Traffic};
 use numax_runtime::Module;
 
 use super::{Status, Supervisor, problems};
@@ -41,19 +41,5 @@ impl Status {
             handler_failures: grant.version_handler_failures(),
             timers: grant.version_timers(),
         })
-    }
-
-    /// The timers, event handlers and queues of the running version that keep failing. An empty queue does not count.
-    pub fn handler_troubles(&self, list: &QueueList) -> Vec<Trouble> {
-        let Some(module) = &self.module else { return Vec::new() };
-        let has_jobs = |queue: &str| {
-            list.queues.iter().any(|it| it.module == module.name() && it.queue == queue && it.stored() > 0)
-        };
-        Vec::from_iter(module.grant().failing_handlers(has_jobs).into_iter().map(|(handler, times)| {
-            Trouble {
-                what: format!("the {handler} of {} has failed {times} times in a row", module.name()),
-                next: "`numax logs` has the reasons".to_owned(),
-            }
-        }))
     }
 }

@@ -18,6 +18,7 @@ pub(crate) mod problems;
 mod rotate;
 mod tables;
 mod trial;
+mod troubles;
 mod watch;
 
 use std::collections::BTreeMap;
@@ -180,7 +181,7 @@ impl Supervisor {
     }
 
     /// Why the audit log cannot be written.
-    pub fn audit_failure(&self) -> Option<String> {
+    fn audit_failure(&self) -> Option<String> {
         self.0.loader.engine()?.audit()?.failure()
     }
 
