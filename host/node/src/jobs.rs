@@ -6,9 +6,9 @@ use numax_config::NodeConfig;
 use numax_crdt::{NodeId, VersionVector};
 use numax_jobs::Scope;
 use numax_jobs_driver::{Host, Jobs};
+use numax_locks_driver::ClaimService;
 use numax_replica::Replica;
 
-use crate::claims::ClaimService;
 use crate::cluster::ClusterHandle;
 use crate::datastore::Datastore;
 use crate::identity::cluster_id::release_cluster_id;

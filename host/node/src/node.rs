@@ -11,6 +11,7 @@ use numax_inspector::{Inspector, KnownNodes, Names, Throughput};
 use numax_introspect::meters::ClusterMeters;
 use numax_jobs::JobName;
 use numax_jobs_driver::Jobs;
+use numax_locks_driver::{ClaimService, ConflictWatch, HeldLock, LockStatus};
 use numax_os::files::Space;
 use numax_os::ports::{OwnPort, Protocol};
 use numax_replica::{Health, OpenError, Replica};
@@ -27,9 +28,6 @@ use crate::background::store_sizes::StoreSizes;
 use crate::background::telemetry::Mean;
 use crate::backups::archiver::Archiver;
 use crate::backups::snapshots::Snapshots;
-use crate::claims::ClaimService;
-use crate::claims::conflicts::ConflictWatch;
-use crate::claims::locks::{HeldLock, LockStatus};
 use crate::cluster::{ClusterAddress, ClusterHandle};
 use crate::datastore::Datastore;
 use crate::network::added_peers::AddedPeers;
@@ -93,14 +91,14 @@ impl Node {
     pub async fn start(config: &NodeConfig) -> Result<Self, NodeError> {
         refuse_prerelease(config)?;
         let copies = copies_config(config)?;
-        crate::claims::check_voters(config)?;
+        crate::locks::check_voters(config)?;
         let datastore = Datastore::new(config, None);
         let snapshots = Snapshots::start(config, datastore.clone())?;
         let archiver = Archiver::start(config, datastore.clone())?;
         let (bus, settings) = (Bus::default(), follow(config));
         bus.copies().configure(copies);
         let throughput = Arc::<Throughput>::default();
-        let claims = ClaimService::new(config, datastore.clone(), false)?;
+        let claims = crate::locks::service(config, datastore.clone(), false)?;
         let jobs = Arc::new(Jobs::new(&bus, datastore.path()));
         let cluster = match config.clustered() {
             true => Some(Arc::new(
@@ -108,7 +106,8 @@ impl Node {
             )),
             false => {
                 if !config.voters.value.is_empty() {
-                    claims.start(None).await?;
+                    let replica = datastore.open().await?.replica.clone();
+                    claims.start(replica, None).await?;
                 }
                 None
             }
@@ -120,7 +119,7 @@ impl Node {
             cluster.net.discover(added.discovery());
             added_peers = Some(Arc::new(added));
             archiver.follow_retirements(&cluster.inspector);
-            cluster.net.spawn(claims.clone().await_members(cluster.inspector.clone()));
+            cluster.net.spawn(claims.clone().await_members());
         }
         let weak = cluster.as_ref().map(Arc::downgrade).unwrap_or_default();
         snapshots.schedule_unless(move || {
@@ -134,7 +133,7 @@ impl Node {
         let bound = cluster.as_ref().and_then(|cluster| cluster.address().listen);
         let own = |bound| Arc::new([Protocol::Udp, Protocol::Tcp].map(|spoken| OwnPort::new(spoken, bound)));
         let node = Self {
-            claim_conflicts: Some(ConflictWatch::start(datastore.clone())),
+            claim_conflicts: Some(claims.watch_conflicts()),
             undo_notes: None,
             retire_lock: Arc::default(),
             datastore,
@@ -175,7 +174,7 @@ impl Node {
         snapshots.schedule_unless(|| false);
         let (_, settings) = watch::channel(config.clone());
         Ok(Self {
-            claims: ClaimService::new(config, datastore.clone(), true)?,
+            claims: crate::locks::service(config, datastore.clone(), true)?,
             // It is never started, because a deterministic run has a scheduler on its own clock.
             jobs: Arc::new(Jobs::new(&Bus::default(), datastore.path())),
             archiver: Archiver::off(datastore.clone()),

@@ -8,7 +8,7 @@ use numax_replica::Replica;
 use numax_text::escape::{escape, unescape};
 
 use crate::views::locks::{describe, facts};
-use crate::{Node, claims::locks::HeldLock};
+use crate::{HeldLock, Node};
 
 pub(crate) async fn release(
     node: &Node,

@@ -14,13 +14,13 @@ use numax_introspect::problem::{blocking, unavailable};
 use numax_introspect::{
     AuthorityKind, FoundNode, KnownNode, Problem, RetireOutcome, RetireRequest, RetiredNode,
 };
+use numax_locks_driver::VoteLoss;
 use numax_net::NetHandle;
 use numax_runtime::{Backend, PeerState};
 use tokio::sync::MutexGuard;
 use tokio::time::{sleep, timeout};
 
 use crate::Node;
-use crate::claims::vote_loss::VoteLoss;
 
 /// A node that has just started does not know yet who is running. Within this time, members that only dial have found it.
 const SETTLE_MS: u64 = 5_000;

@@ -11,6 +11,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use numax_cluster::{Cluster, Effect, Event, LinkId, Millis, Report, SlowestPeer};
 use numax_crdt::{Ask, Dot, NodeId, Told};
 use numax_inspector::{Inspector, Outgoing};
+use numax_locks_driver::Network;
 use numax_net::{NetEvent, NetEvents, NetHandle, SendError};
 use numax_replica::{Applied, Replica, Seldom};
 use numax_runtime::{Bus, Message as Published};
@@ -24,7 +25,6 @@ use super::members::{Members, printable};
 use super::meters::Recorder;
 use super::traces::{Announcement, Traces};
 use super::{handover, net};
-use crate::claims::Network;
 
 /// What the datastore was asked, each with its number. The protocol limits how much. They are first polled in the order
 /// in which they were added, so batches reach the committer as they came; as tasks they would overtake each other.

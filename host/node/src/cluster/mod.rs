@@ -23,6 +23,7 @@ use numax_config::{Durability, NodeConfig};
 use numax_crdt::NodeId;
 use numax_inspector::{Inspector, KnownNodes, Sources, Throughput};
 use numax_introspect::meters::ClusterMeters;
+use numax_locks_driver::{ClaimService, Network};
 use numax_net::{NetHandle, OwnRevocation};
 use numax_replica::Replica;
 use numax_runtime::Bus;
@@ -31,7 +32,6 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 
 use crate::NodeError;
-use crate::claims::{ClaimService, Network};
 use crate::datastore::Datastore;
 use crate::network::membership::Membership;
 use driver::{Driver, Progress};
@@ -85,7 +85,7 @@ impl ClusterHandle {
         refuse_writes_if_revoked(&open.replica, net.own_revocation());
         bus.set_cluster_secret(net.authority_id());
         let (votes, claims_end) = Network::pair();
-        claims.start(Some(claims_end)).await?;
+        claims.start(open.replica.clone(), Some(claims_end)).await?;
         let cluster_id = net.cluster_id();
         let listen = net.local_addr();
         let name = config.node_name.value.clone().unwrap_or_default();
@@ -132,8 +132,7 @@ impl ClusterHandle {
             meters: meters.clone(),
         });
         net.spawn(Inspector::keep_learning_finished_commands(Arc::downgrade(&inspector)));
-        claims.compare_clocks_through(&inspector);
-        claims.follow_members(&inspector, bus);
+        crate::locks::follow_members(claims, &inspector, bus);
         let driver = Driver::new(
             cluster,
             bus.clone(),

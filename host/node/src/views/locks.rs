@@ -5,11 +5,10 @@ use std::collections::BTreeMap;
 use numax_introspect::format::{ago, clip, count};
 use numax_introspect::{LockFacts, LockKind, LockState, Trouble};
 use numax_locks::HolderState;
+use numax_locks_driver::{HeldLock, LockStatus};
 use numax_policy::Capability;
 use numax_runtime::Module;
 use numax_text::escape::escape;
-
-use crate::claims::locks::{HeldLock, LockStatus};
 
 /// A recovery that nothing blocks takes about a second.
 const RECOVERY_MS: u64 = 5_000;

@@ -19,7 +19,7 @@ pub(crate) fn gather(config: &NodeConfig, node: NodeId) -> Result<Facts, String>
     let known = KnownNodes::load(datastore);
     let voters = [
         config.voters.value.clone(),
-        crate::claims::seated_voters(&datastore.join(SEAT_FILE)),
+        numax_locks_driver::seated_voters(&datastore.join(SEAT_FILE)),
         restored.voters,
     ];
     let voters = voters.into_iter().find(|list| !list.is_empty()).unwrap_or_default();

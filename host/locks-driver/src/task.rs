@@ -1,4 +1,4 @@
-//! The task that carries out the effects of claims and locks. It never waits for a disk: jobs run beside it and return as events.
+//! The task that carries out the effects of claims and locks. It never waits for a disk: reads and writes run beside it, and end in events.
 
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,9 +16,9 @@ use numax_replica::{Applied, Replica};
 use tokio::sync::broadcast::Receiver as Feed;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::jobs::{inspect, with_draft, write};
-use super::lock_driver::{LockCall, LockDriver};
-use super::seat_file;
+use crate::lock_driver::{LockCall, LockDriver};
+use crate::seat_file;
+use crate::storage::{inspect, with_draft, write};
 
 /// Messages that may wait in each direction. Further ones are dropped, and the protocol repeats them.
 const QUEUE: usize = 16_384;
@@ -26,7 +26,7 @@ const QUEUE: usize = 16_384;
 /// The longest sleep, in milliseconds.
 const IDLE_MS: u64 = 3_600_000;
 
-pub(super) enum Call {
+pub(crate) enum Call {
     Claim(Request, oneshot::Sender<Outcome>),
     Evict(Key, Entry, oneshot::Sender<Outcome>),
     Sync(VersionVector, oneshot::Sender<Outcome>),
@@ -35,45 +35,48 @@ pub(super) enum Call {
 }
 
 /// One end of the channels between this task and the cluster's. Each message comes with its peer.
-pub(crate) struct Network {
-    pub(crate) sender: mpsc::Sender<(NodeId, Bytes)>,
-    pub(crate) receiver: mpsc::Receiver<(NodeId, Bytes)>,
+pub struct Network {
+    /// Sends a message to the other end.
+    pub sender: mpsc::Sender<(NodeId, Bytes)>,
+    /// Receives the messages of the other end.
+    pub receiver: mpsc::Receiver<(NodeId, Bytes)>,
     /// The cluster's task sets the peers with which it has links.
-    pub(crate) peers: watch::Sender<BTreeSet<NodeId>>,
+    pub peers: watch::Sender<BTreeSet<NodeId>>,
 }
 
 impl Network {
-    pub(crate) fn pair() -> (Self, Self) {
+    /// Creates both ends.
+    pub fn pair() -> (Self, Self) {
         let ((to_a, a), (to_b, b)) = (mpsc::channel(QUEUE), mpsc::channel(QUEUE));
         let peers = watch::Sender::new(BTreeSet::new());
         (Self { sender: to_b, receiver: a, peers: peers.clone() }, Self { sender: to_a, receiver: b, peers })
     }
 
-    pub(super) fn none() -> Self {
+    pub(crate) fn none() -> Self {
         Self::pair().0
     }
 }
 
-pub(super) struct Task {
+pub(crate) struct Task {
     protocol: Arc<Mutex<Locks>>,
     started: Instant,
     replica: Replica,
     seat_file: PathBuf,
     locks: LockDriver,
-    /// Whether calls return only when no job runs, so that a guest's next batch always follows the protocol's last one.
+    /// Whether calls return only when no read or write is pending, so that a guest's next batch always follows the protocol's last one.
     is_deterministic: bool,
-    jobs: FuturesUnordered<BoxFuture<'static, Vec<LockEvent>>>,
+    pending_io: FuturesUnordered<BoxFuture<'static, Vec<LockEvent>>>,
     replies: BTreeMap<u64, oneshot::Sender<Outcome>>,
     last_call: u64,
     done: Vec<(u64, Outcome)>,
 }
 
-pub(super) fn millis_since(start: Instant) -> u64 {
+pub(crate) fn millis_since(start: Instant) -> u64 {
     u64::try_from(start.elapsed().as_millis()).unwrap_or(u64::MAX)
 }
 
 impl Task {
-    pub(super) fn new(
+    pub(crate) fn new(
         protocol: Arc<Mutex<Locks>>,
         started: Instant,
         replica: Replica,
@@ -81,7 +84,7 @@ impl Task {
         locks: LockDriver,
         is_deterministic: bool,
     ) -> Self {
-        let (jobs, replies) = (FuturesUnordered::new(), BTreeMap::new());
+        let (pending_io, replies) = (FuturesUnordered::new(), BTreeMap::new());
         Self {
             protocol,
             started,
@@ -89,14 +92,14 @@ impl Task {
             seat_file,
             locks,
             is_deterministic,
-            jobs,
+            pending_io,
             replies,
             last_call: 0,
             done: Vec::new(),
         }
     }
 
-    pub(super) async fn run(mut self, mut calls: mpsc::UnboundedReceiver<Call>, network: Network) {
+    pub(crate) async fn run(mut self, mut calls: mpsc::UnboundedReceiver<Call>, network: Network) {
         let Network { sender, mut receiver, peers } = network;
         let mut changed_peers = peers.subscribe();
         changed_peers.mark_changed();
@@ -129,7 +132,7 @@ impl Task {
                     Some(Call::Lock(call)) => Vec::from_iter(self.locks.take(millis_since(self.started), call)),
                     Some(Call::Stop) | None => return,
                 },
-                Some(events) = self.jobs.next() => events,
+                Some(events) = self.pending_io.next() => events,
                 Some((peer, body)) = receiver.recv() => vote(Event::Message { peer, body }),
                 Ok(()) = changed_peers.changed() => vote(Event::Peers(changed_peers.borrow_and_update().clone())),
                 Some((batches, locks)) = applied(&mut feed, &self.replica) => {
@@ -151,8 +154,8 @@ impl Task {
         let effects = self.protocol.lock().step(millis_since(self.started), event);
         for effect in effects {
             let LockEffect::Vote(effect) = effect else {
-                if let Some(job) = self.locks.carry_out(effect) {
-                    self.push(job);
+                if let Some(io) = self.locks.carry_out(effect) {
+                    self.push(io);
                 }
                 continue;
             };
@@ -184,7 +187,7 @@ impl Task {
                 Effect::Done(call, outcome) => self.done.push((call, outcome)),
             }
         }
-        if !self.is_deterministic || self.jobs.is_empty() {
+        if !self.is_deterministic || self.pending_io.is_empty() {
             for (call, outcome) in self.done.drain(..) {
                 // The caller may have left.
                 let _ = self.replies.remove(&call).map(|reply| reply.send(outcome));
@@ -192,13 +195,13 @@ impl Task {
         }
     }
 
-    fn start(&mut self, job: impl Future<Output = Event> + Send + 'static) {
-        self.push(async { vec![LockEvent::Vote(job.await)] });
+    fn start(&mut self, io: impl Future<Output = Event> + Send + 'static) {
+        self.push(async { vec![LockEvent::Vote(io.await)] });
     }
 
-    fn push(&mut self, job: impl Future<Output = Vec<LockEvent>> + Send + 'static) {
-        // Once this task has used up tokio's budget, each wake would poll all jobs in vain.
-        self.jobs.push(Box::pin(tokio::task::unconstrained(job)));
+    fn push(&mut self, io: impl Future<Output = Vec<LockEvent>> + Send + 'static) {
+        // Once this task has used up tokio's budget, each wake would poll all pending futures without progress.
+        self.pending_io.push(Box::pin(tokio::task::unconstrained(io)));
     }
 }
 

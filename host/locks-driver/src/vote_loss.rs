@@ -7,7 +7,7 @@ const GUIDE: &str = "docs/guides/claims.md";
 
 /// The effect of removing one node.
 #[derive(Debug)]
-pub(crate) struct VoteLoss {
+pub struct VoteLoss {
     /// What holds once the node is gone, and what to do then.
     pub warning: String,
     /// Why the node should stay while it runs, and the steps that make its removal safe. `None` if a majority remains.
@@ -16,7 +16,7 @@ pub(crate) struct VoteLoss {
 
 impl VoteLoss {
     /// `None` if the vote does not depend on the node. `status.heard` must not list nodes that are revoked.
-    pub(crate) fn of(status: &Status, id: NodeId, name: &str) -> Option<Self> {
+    pub fn of(status: &Status, id: NodeId, name: &str) -> Option<Self> {
         let (own, others): (Vec<&HeardNode>, Vec<_>) = status.heard.iter().partition(|node| node.id == id);
         let state = own.first().map(|node| node.state);
         let list = Vec::from_iter(status.voters.iter().map(|(name, _)| name.as_str()));

@@ -15,7 +15,7 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::datastore::Datastore;
+use crate::host::Host;
 
 /// How often the task looks for work. Changes of one key within this time cost one read.
 const TICK: Duration = Duration::from_millis(500);
@@ -39,31 +39,32 @@ struct Found {
 }
 
 /// The running task. It ends when this is dropped.
-pub(crate) struct ConflictWatch {
+pub struct ConflictWatch {
     found: Arc<Mutex<Found>>,
     _task: AbortOnDropHandle<()>,
 }
 
 impl ConflictWatch {
     /// The task waits until somebody opens the datastore.
-    pub(crate) fn start(datastore: Arc<Datastore>) -> Arc<Self> {
+    pub(crate) fn start(host: Arc<dyn Host>) -> Arc<Self> {
         let found = Arc::<Mutex<Found>>::default();
         let shared = found.clone();
         let task = numax_tasks::spawn(async move {
-            datastore.wait().await;
-            if let Some(open) = datastore.opened() {
-                run(&open.replica, &shared).await;
+            host.wait_until_open().await;
+            if let Some(replica) = host.replica() {
+                run(replica, &shared).await;
             }
         });
         Arc::new(Self { found, _task: AbortOnDropHandle::new(task) })
     }
 
     /// The number of keys with more than one owner.
-    pub(crate) fn keys(&self) -> u64 {
+    pub fn keys(&self) -> u64 {
         self.found.lock().keys
     }
 
-    pub(crate) fn troubles(&self) -> Vec<Trouble> {
+    /// The problems that name these keys and their owners.
+    pub fn troubles(&self) -> Vec<Trouble> {
         self.found.lock().troubles.clone()
     }
 }

@@ -1,10 +1,8 @@
 //! The time at which a claim with a time to live begins. It sets the deadline for all nodes.
 
-use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use numax_expiry::{ClusterTime, Trust};
-use numax_inspector::Inspector;
 use numax_replica::Replica;
 
 use super::ClaimService;
@@ -14,21 +12,16 @@ const FIRST_REPORT_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl ClaimService {
-    /// A cluster calls this once, when it starts.
-    pub(crate) fn compare_clocks_through(&self, inspector: &Arc<Inspector>) {
-        self.inspector.get_or_init(|| Arc::downgrade(inspector));
-    }
-
     /// The time of a new claim, in Unix milliseconds. With a time to live, it fails while the time is disputed, and a node that
     /// needs other voters must have compared its clock with one peer's.
     pub(super) async fn claim_time(&self, replica: &Replica, ttl_ms: Option<u64>) -> Result<u64, String> {
-        let Some(inspector) = ttl_ms.and(self.inspector.get()).and_then(Weak::upgrade) else {
+        let Some(members) = ttl_ms.and(self.locks.members.get()) else {
             return Ok(replica.now_ms());
         };
         let needs_peers = self.voters.names().any(|name| name != self.name);
         let began = Instant::now();
         loop {
-            let time = inspector.cluster_time().await;
+            let Some(time) = members.time().await else { return Ok(replica.now_ms()) };
             match time.trust {
                 Trust::Disputed => return Err(ClusterTime::dispute()),
                 Trust::Unconfirmed if needs_peers => {}

@@ -5,8 +5,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use numax_inspector::Inspector;
-
 use super::ClaimService;
 
 /// The pause between two attempts to reach the members.
@@ -26,11 +24,11 @@ pub(super) fn first_reason(is_in_cluster: bool) -> String {
 
 impl ClaimService {
     /// Lets a restored sole voter join once it has caught up with every member that is not retired. Returns at once on other nodes.
-    pub(crate) async fn await_members(self: Arc<Self>, inspector: Arc<Inspector>) {
+    pub async fn await_members(self: Arc<Self>) {
         let Some(running) = self.running.get().filter(|_| self.is_restored_sole_voter) else { return };
+        let Some(members) = self.locks.members.get() else { return };
         while self.status().is_catching_up && !running.calls.is_closed() {
-            let missing =
-                Vec::from_iter(inspector.catch_up_with_reachable().await.into_iter().map(|(name, _)| name));
+            let Some(missing) = members.catch_up().await else { return };
             if missing.is_empty() {
                 break;
             }

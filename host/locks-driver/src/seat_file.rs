@@ -27,7 +27,7 @@ impl Stored {
 }
 
 /// The seat, if the file has one that belongs to these rows. Without one, the node catches up before it votes.
-pub(super) fn load(file: &Path, rows: &Reader) -> io::Result<Option<Seat>> {
+pub(crate) fn load(file: &Path, rows: &Reader) -> io::Result<Option<Seat>> {
     let Some(stored) = state_file::read::<Stored>(file)? else { return Ok(None) };
     let seat = stored.seat().filter(|seat| seat.batch.origin.node == rows.node() && rows.has(seat.batch));
     if seat.is_none() {
@@ -40,11 +40,11 @@ pub(super) fn load(file: &Path, rows: &Reader) -> io::Result<Option<Seat>> {
 }
 
 /// The voter list in the file, or an empty one.
-pub(crate) fn seated_voters(file: &Path) -> Vec<String> {
+pub fn seated_voters(file: &Path) -> Vec<String> {
     state_file::read::<Stored>(file).ok().flatten().map(|stored| stored.voters).unwrap_or_default()
 }
 
-pub(super) fn save(file: &Path, Seat { name, voters, token, batch }: Seat) -> io::Result<()> {
+pub(crate) fn save(file: &Path, Seat { name, voters, token, batch }: Seat) -> io::Result<()> {
     let batch = (batch.origin.node.to_string(), batch.origin.start, batch.seq);
     state_file::write(
         file,

@@ -40,7 +40,7 @@ impl RowsId {
 }
 
 /// The lineage of an open datastore. A node that takes no locks never writes it.
-pub(super) struct Lineage {
+pub(crate) struct Lineage {
     datastore: PathBuf,
     token: u64,
     /// The rows that the file names, if it has this token.
@@ -51,7 +51,7 @@ pub(super) struct Lineage {
 
 impl Lineage {
     /// Reads the lineage. Without a valid file, the datastore gets a new one.
-    pub(super) fn load(datastore: PathBuf) -> Self {
+    pub(crate) fn load(datastore: PathBuf) -> Self {
         let stored = state_file::read::<Stored>(&datastore.join(LINEAGE_FILE)).ok().flatten();
         let stored = stored.filter(|stored| RowsId::of(&datastore).as_ref() == Some(&stored.rows));
         Self {
@@ -62,18 +62,18 @@ impl Lineage {
         }
     }
 
-    pub(super) fn token(&self) -> u64 {
+    pub(crate) fn token(&self) -> u64 {
         self.token
     }
 
     /// Does not block.
-    pub(super) fn is_saved(&self) -> bool {
+    pub(crate) fn is_saved(&self) -> bool {
         self.is_saved.load(Ordering::Acquire)
     }
 
     /// Writes the file, unless it is up to date. A running node also replaces its rows, in a state transfer for example, and loses
     /// nothing by that.
-    pub(super) fn save(&self) -> Result<(), String> {
+    pub(crate) fn save(&self) -> Result<(), String> {
         let mut saved = self.saved.lock();
         let rows = RowsId::of(&self.datastore)
             .ok_or_else(|| format!("cannot read {}", self.datastore.join(ROWS).display()))?;

@@ -10,13 +10,14 @@ use numax_replica::{Draft, Replica};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use super::STOPPED;
-use super::jobs::with_draft;
-use super::lineage::Lineage;
+use crate::STOPPED;
+use crate::host::Members;
+use crate::lineage::Lineage;
+use crate::storage::with_draft;
 
-pub(super) type Reply = oneshot::Sender<Result<(), String>>;
+pub(crate) type Reply = oneshot::Sender<Result<(), String>>;
 
-pub(super) enum LockCall {
+pub(crate) enum LockCall {
     Lock(u64, Request, Reply),
     Finish(u64, Option<Dot>, Reply),
     Cancel(u64),
@@ -27,25 +28,22 @@ pub(super) enum LockCall {
     Members(oneshot::Sender<Membership>),
 }
 
-/// Returns the present membership. None once the cluster has stopped.
-pub(super) type MemberSource = Box<dyn Fn(&Replica) -> Option<Membership> + Send + Sync>;
-
 /// What the task shares with the rest of the node.
 #[derive(Default)]
-pub(super) struct Shared {
+pub(crate) struct Shared {
     /// Unset outside a cluster, where no lock of another node or lineage is ever recovered.
-    pub(super) members: OnceLock<MemberSource>,
+    pub(crate) members: OnceLock<Box<dyn Members>>,
     /// The result of the last read of all locks, with the membership at that time.
-    pub(super) surveyed: Mutex<(Found, Membership)>,
+    pub(crate) surveyed: Mutex<(Found, Membership)>,
 }
 
 impl Shared {
     fn membership(&self, replica: &Replica) -> Option<Membership> {
-        self.members.get()?(replica)
+        self.members.get()?.membership(replica)
     }
 }
 
-pub(super) struct LockDriver {
+pub(crate) struct LockDriver {
     protocol: Arc<Mutex<Locks>>,
     replica: Replica,
     lineage: Arc<Lineage>,
@@ -55,7 +53,7 @@ pub(super) struct LockDriver {
 }
 
 impl LockDriver {
-    pub(super) fn new(
+    pub(crate) fn new(
         protocol: Arc<Mutex<Locks>>,
         replica: Replica,
         lineage: Arc<Lineage>,
@@ -65,7 +63,7 @@ impl LockDriver {
     }
 
     /// Returns the event for a call. A caller that has left needs no reply.
-    pub(super) fn take(&mut self, now: u64, call: LockCall) -> Option<Event> {
+    pub(crate) fn take(&mut self, now: u64, call: LockCall) -> Option<Event> {
         Some(match call {
             LockCall::Lock(turn, request, reply) => {
                 self.replies.insert(turn, reply);
@@ -94,8 +92,8 @@ impl LockDriver {
         })
     }
 
-    /// Carries out an effect that is not the vote's. Returns the job that it needs, if any.
-    pub(super) fn carry_out(&mut self, effect: Effect) -> Option<BoxFuture<'static, Vec<Event>>> {
+    /// Carries out an effect that is not the vote's. Returns the read or write that it needs, if any.
+    pub(crate) fn carry_out(&mut self, effect: Effect) -> Option<BoxFuture<'static, Vec<Event>>> {
         let (replica, shared) = (self.replica.clone(), self.shared.clone());
         match effect {
             Effect::Read(number, Some(key)) => {
@@ -127,7 +125,7 @@ impl LockDriver {
     }
 }
 
-pub(super) async fn read(replica: &Replica, key: Option<Key>) -> Result<Found, String> {
+pub(crate) async fn read(replica: &Replica, key: Option<Key>) -> Result<Found, String> {
     with_draft(replica, move |_, draft| numax_locks::read(draft, key.as_ref())).await
 }
 

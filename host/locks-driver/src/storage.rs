@@ -1,13 +1,13 @@
-//! The reads and writes of claims and locks. Each runs beside the protocol's task.
+//! Reads and writes the rows of claims and locks. The protocol's task never waits for these functions.
 
 use numax_claims::{Edit, Findings, Inspection};
 use numax_crdt::{Dot, Read, Told, VersionVector};
 use numax_replica::{Draft, DraftError, LocalBatch, Replica};
 
-use super::STOPPED;
+use crate::STOPPED;
 
 /// Runs `work` with a new draft, on a thread that may block.
-pub(super) async fn with_draft<T: Send + 'static>(
+pub(crate) async fn with_draft<T: Send + 'static>(
     replica: &Replica,
     work: impl FnOnce(&Replica, &mut Draft) -> Result<T, DraftError> + Send + 'static,
 ) -> Result<T, String> {
@@ -20,7 +20,7 @@ pub(super) async fn with_draft<T: Send + 'static>(
     done.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }
 
-pub(super) async fn write(replica: &Replica, edit: Edit) -> Result<Option<Dot>, String> {
+pub(crate) async fn write(replica: &Replica, edit: Edit) -> Result<Option<Dot>, String> {
     let batch = with_draft(replica, move |replica, draft| {
         edit.apply(&replica.reader(), draft).map(|()| draft.take())
     })
@@ -28,7 +28,7 @@ pub(super) async fn write(replica: &Replica, edit: Edit) -> Result<Option<Dot>, 
     Ok(replica.commit(batch).await.map_err(|error| error.to_string())?.dot)
 }
 
-pub(super) async fn inspect(
+pub(crate) async fn inspect(
     replica: &Replica,
     inspection: Inspection,
 ) -> Result<(Findings, VersionVector), String> {
@@ -43,7 +43,7 @@ pub(super) async fn inspect(
 }
 
 /// Commits a batch, and waits until it has the configured durability.
-pub(super) async fn commit_durably(replica: &Replica, batch: LocalBatch) -> Result<(), String> {
+pub(crate) async fn commit_durably(replica: &Replica, batch: LocalBatch) -> Result<(), String> {
     let position = replica.commit(batch).await.map_err(|error| error.to_string())?.position;
     let mut durable = replica.durable();
     let durable = durable.wait_for(|durable| durable.position >= position || durable.failed.is_some()).await;

@@ -1,63 +1,59 @@
-//! The node's side of claims and cluster locks: it starts the task that runs [`numax_locks`] with [`numax_claims`] inside, and passes
-//! calls to it.
+//! The node's handle: it starts the protocol's task, and passes calls to it.
 
 mod clock;
-pub(crate) mod conflicts;
-mod jobs;
-mod lineage;
-mod lock_driver;
-pub(crate) mod locks;
-mod seat_file;
+mod locks;
 mod sole_voter;
-mod task;
-pub(crate) mod vote_loss;
 
-use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock, Weak};
 use std::time::Instant;
 
 use numax_claims::{Claims, Config, Outcome, Request, SEAT_FILE, Status, VoterList, rows};
-use numax_config::NodeConfig;
 use numax_crdt::{Dot, Key, NodeId, VersionVector};
-use numax_inspector::{Inspector, KnownNodes};
 use numax_locks::Locks;
-use numax_replica::Draft;
-use numax_swim::MAX_NAME;
+use numax_replica::{Draft, Replica};
 use parking_lot::Mutex;
 use tokio::sync::{OnceCell, mpsc, oneshot};
+use tokio::task::JoinError;
 
-use self::lineage::Lineage;
-use self::lock_driver::{LockDriver, Shared};
-pub(crate) use self::seat_file::seated_voters;
-pub(crate) use self::task::Network;
-use self::task::{Call, Task};
-use crate::NodeError;
-use crate::datastore::Datastore;
-use crate::identity::restored::Restored;
+pub use self::locks::{HeldLock, LockStatus};
+use crate::conflicts::ConflictWatch;
+use crate::host::{Host, Members};
+use crate::lineage::Lineage;
+use crate::lock_driver::{LockDriver, Shared};
+use crate::task::{self, Call, Network, Task};
+use crate::{STOPPED, seat_file, storage};
 
-const STOPPED: &str = "the node is shutting down";
-
-/// Refuses a voter list that names a node twice, or has a name that peers would cut short.
-pub(crate) fn check_voters(config: &NodeConfig) -> Result<(), NodeError> {
-    let mut seen = BTreeSet::new();
-    for name in &config.voters.value {
-        let wrong = match seen.insert(name) {
-            false => format!("the voter {name:?} is listed twice"),
-            true if name.len() > MAX_NAME => format!("a voter's name has more than {MAX_NAME} bytes"),
-            true => continue,
-        };
-        return Err(NodeError::Setting(format!(
-            "{}: {wrong}; list each voter's --node-name once",
-            config.voters.source
-        )));
-    }
-    Ok(())
+/// How a node takes part in the vote.
+#[derive(Debug)]
+pub struct Settings {
+    /// The node's name, or empty.
+    pub name: String,
+    /// The names of the voters. Empty if the node has no list.
+    pub voters: Vec<String>,
+    /// Whether the node runs in a cluster.
+    pub is_clustered: bool,
+    /// Whether the run must repeat exactly. The node then decides alone, whatever the voters are.
+    pub is_deterministic: bool,
+    /// Whether the datastore was restored from a backup that may lack claims which other members hold.
+    pub may_lack_claims: bool,
 }
 
-/// Runs the claims of one node.
-pub(crate) struct ClaimService {
-    datastore: Arc<Datastore>,
+/// Why the protocol's task did not start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// The file with the voter's seat cannot be read or removed.
+    #[error("{0}; delete the file, and the node catches up before it votes again")]
+    Seat(io::Error),
+    /// The thread that reads a file failed.
+    #[error(transparent)]
+    Thread(#[from] JoinError),
+}
+
+/// Runs the claims and cluster locks of one node.
+pub struct ClaimService {
+    host: Arc<dyn Host>,
     name: String,
     voters: VoterList,
     role: Role,
@@ -69,8 +65,6 @@ pub(crate) struct ClaimService {
     running: OnceCell<Running>,
     /// How many claims were won, taken and unavailable.
     results: [AtomicU64; 3],
-    /// Knows the clocks of the peers. Unset outside a cluster.
-    inspector: OnceLock<Weak<Inspector>>,
     locks: Arc<Shared>,
 }
 
@@ -94,82 +88,72 @@ struct Running {
 }
 
 impl ClaimService {
-    pub(crate) fn new(
-        config: &NodeConfig,
-        datastore: Arc<Datastore>,
-        is_deterministic: bool,
-    ) -> Result<Arc<Self>, NodeError> {
-        let path = datastore.path();
-        let restored = Restored::read(path).map_err(NodeError::Setting)?;
-        let has_own_list = !config.voters.value.is_empty() || !config.clustered();
-        let voters = if has_own_list { &config.voters.value } else { &restored.voters };
-        let voters = VoterList::from_iter(voters.iter().filter(|_| !is_deterministic));
-        let had_peers = || {
-            restored.was_in_cluster
-                || numax_net::join::has_joined(path)
-                || KnownNodes::load(path).all().len() > 1
-        };
+    /// Creates the service without starting its task. It may read small files, and blocks for that.
+    pub fn new(settings: Settings, host: Arc<dyn Host>) -> Arc<Self> {
+        let Settings { name, voters, is_clustered, is_deterministic, may_lack_claims } = settings;
+        let voters: VoterList = voters.iter().filter(|_| !is_deterministic).collect();
         let role = if is_deterministic {
             Role::Deterministic
-        } else if config.clustered() || !voters.is_empty() {
+        } else if is_clustered || !voters.is_empty() {
             Role::Configured
-        } else if path.join(SEAT_FILE).exists() || had_peers() {
+        } else if host.folder().join(SEAT_FILE).exists() || host.had_peers() {
             Role::Detached
         } else {
             Role::Alone
         };
-        let name = config.node_name.value.clone().unwrap_or_default();
         let is_sole_voter = voters.names().eq([name.as_str()]);
-        let is_only_node = is_sole_voter && !config.clustered() && !had_peers();
-        Ok(Arc::new(Self {
-            is_restored_sole_voter: restored.may_lack_claims && is_sole_voter,
-            is_only_node,
-            datastore,
+        Arc::new(Self {
+            is_restored_sole_voter: may_lack_claims && is_sole_voter,
+            is_only_node: is_sole_voter && !is_clustered && !host.had_peers(),
+            host,
             name,
             voters,
             role,
             running: OnceCell::new(),
             results: Default::default(),
-            inspector: OnceLock::new(),
             locks: Arc::default(),
-        }))
+        })
+    }
+
+    /// A cluster calls this once, when it starts.
+    pub fn set_members(&self, members: Box<dyn Members>) {
+        self.locks.members.get_or_init(|| members);
+    }
+
+    /// Starts the task that looks for keys with more than one owner.
+    pub fn watch_conflicts(&self) -> Arc<ConflictWatch> {
+        ConflictWatch::start(self.host.clone())
     }
 
     /// Whether the node may not decide alone, and has no voter list either.
-    pub(crate) fn lacks_voters(&self) -> bool {
+    pub fn lacks_voters(&self) -> bool {
         matches!(self.role, Role::Configured | Role::Detached) && self.voters.is_empty()
     }
 
     /// Starts the task, unless it runs. A cluster calls this before it receives a batch, since the seat is checked against the rows.
-    pub(crate) async fn start(&self, network: Option<Network>) -> Result<(), NodeError> {
-        self.running.get_or_try_init(|| self.spawn(network)).await.map(drop)
+    pub async fn start(&self, replica: Replica, network: Option<Network>) -> Result<(), StartError> {
+        self.running.get_or_try_init(|| self.spawn(replica, network)).await.map(drop)
     }
 
-    async fn spawn(&self, network: Option<Network>) -> Result<Running, NodeError> {
-        let open = self.datastore.open().await?;
-        let (replica, file) = (open.replica.clone(), self.datastore.path().join(SEAT_FILE));
+    async fn spawn(&self, replica: Replica, network: Option<Network>) -> Result<Running, StartError> {
+        let file = self.host.folder().join(SEAT_FILE);
         let (config, run) = match self.role {
-            Role::Alone => (Config::alone(open.node), rand::random()),
+            Role::Alone => (Config::alone(replica.node()), rand::random()),
             // Every attempt changes the vector, so no two runs with attempts get one number.
             Role::Deterministic => {
                 let digest = u128::from_be_bytes(replica.vector().digest());
-                (Config::alone(open.node), (digest >> 64) as u64)
+                (Config::alone(replica.node()), (digest >> 64) as u64)
             }
             Role::Configured | Role::Detached => {
                 let (file, reader) = (file.clone(), replica.reader());
                 let seat = numax_tasks::spawn_blocking(move || seat_file::load(&file, &reader)).await;
-                let seat =
-                    seat.map_err(|error| NodeError::Internal(error.to_string()))?.map_err(|error| {
-                        NodeError::Setting(format!(
-                            "{error}; delete the file, and the node catches up before it votes again"
-                        ))
-                    })?;
-                (Config::new(open.node, self.name.clone(), self.voters.clone(), seat), rand::random())
+                let seat = seat?.map_err(StartError::Seat)?;
+                (Config::new(replica.node(), self.name.clone(), self.voters.clone(), seat), rand::random())
             }
         };
-        let folder = self.datastore.path().clone();
+        let folder = self.host.folder().to_owned();
         let lineage = numax_tasks::spawn_blocking(move || Lineage::load(folder)).await;
-        let lineage = Arc::new(lineage.map_err(|error| NodeError::Internal(error.to_string()))?);
+        let lineage = Arc::new(lineage?);
         let mut protocol = Locks::new(numax_locks::Config::new(config, lineage.token()), run);
         protocol
             .claims()
@@ -184,7 +168,7 @@ impl ClaimService {
     }
 
     /// Ends the task. Calls that are running return an error.
-    pub(crate) fn stop(&self) {
+    pub fn stop(&self) {
         if let Some(running) = self.running.get() {
             // A task that has ended needs no word.
             let _ = running.calls.send(Call::Stop);
@@ -198,8 +182,11 @@ impl ClaimService {
                         or see the guide to claims for how to make it the sole voter"
                 .to_owned());
         }
-        let running =
-            self.running.get_or_try_init(|| self.spawn(None)).await.map_err(|error| error.to_string())?;
+        let start = || async {
+            let replica = self.host.open().await?;
+            self.spawn(replica, None).await.map_err(|error| error.to_string())
+        };
+        let running = self.running.get_or_try_init(start).await?;
         let (reply, outcome) = oneshot::channel();
         running.calls.send(call(reply)).map_err(|_| STOPPED)?;
         match outcome.await.map_err(|_| STOPPED)? {
@@ -209,14 +196,9 @@ impl ClaimService {
     }
 
     /// Returns the batch that confirms the claim, or none if the key has another owner.
-    pub(crate) async fn claim(
-        &self,
-        key: Key,
-        owner: String,
-        ttl_ms: Option<u64>,
-    ) -> Result<Option<Dot>, String> {
+    pub async fn claim(&self, key: Key, owner: String, ttl_ms: Option<u64>) -> Result<Option<Dot>, String> {
         rows::check(&key, &owner, ttl_ms)?;
-        let replica = self.datastore.open_for_module().await?.replica.clone();
+        let replica = self.host.open_for_module().await?;
         let outcome = match self.claim_time(&replica, ttl_ms).await {
             Ok(unix_ms) => {
                 self.call(|reply| Call::Claim(Request { key, owner, ttl_ms, unix_ms }, reply)).await
@@ -233,17 +215,13 @@ impl ClaimService {
         result
     }
 
-    /// See [`Node::release_claim`](crate::Node::release_claim).
-    pub(crate) async fn release(
-        &self,
-        key: Key,
-        owner: &str,
-        attempts_only: bool,
-    ) -> Result<(bool, u64), String> {
+    /// Removes an owner's unmarked attempts on a key and, unless `attempts_only`, its won claim. Returns whether a won claim was
+    /// removed, and the number of attempts.
+    pub async fn release(&self, key: Key, owner: &str, attempts_only: bool) -> Result<(bool, u64), String> {
         rows::check(&key, owner, None)?;
-        let replica = self.datastore.open().await.map_err(|error| error.to_string())?.replica.clone();
+        let replica = self.host.open().await?;
         let read = key.clone();
-        let entries = jobs::with_draft(&replica, move |_, draft| rows::read(draft, &read)).await?;
+        let entries = storage::with_draft(&replica, move |_, draft| rows::read(draft, &read)).await?;
         // The attempts go first, since they can fail for lack of a majority.
         let mut evicted = 0;
         for attempt in entries.into_iter().filter(|entry| entry.owner == owner && !entry.marked) {
@@ -256,23 +234,24 @@ impl ClaimService {
         }
         let owner = owner.to_owned();
         let release = move |_: &_, draft: &mut Draft| Ok((rows::release(draft, &key, &owner)?, draft.take()));
-        let (released, batch) = jobs::with_draft(&replica, release).await?;
-        jobs::commit_durably(&replica, batch).await?;
+        let (released, batch) = storage::with_draft(&replica, release).await?;
+        storage::commit_durably(&replica, batch).await?;
         Ok((released, evicted))
     }
 
     /// Waits until a majority of the voters has synced these batches, and this node has theirs.
-    pub(crate) async fn sync(&self, batches: VersionVector) -> Result<(), String> {
+    pub async fn sync(&self, batches: VersionVector) -> Result<(), String> {
         self.call(|reply| Call::Sync(batches, reply)).await.map(drop)
     }
 
     /// Whether this node reaches a majority of the voters. None without voters.
-    pub(crate) fn reaches_majority(&self) -> Option<bool> {
+    pub fn reaches_majority(&self) -> Option<bool> {
         let running = self.running.get().filter(|_| self.role == Role::Configured)?;
         running.protocol.lock().claims().reaches_majority(task::millis_since(running.started))
     }
 
-    pub(crate) fn status(&self) -> Status {
+    /// The voters, as this node sees them now.
+    pub fn status(&self) -> Status {
         match (self.running.get(), self.role) {
             (Some(running), _) => {
                 running.protocol.lock().claims().status(task::millis_since(running.started))
@@ -284,7 +263,8 @@ impl ClaimService {
         }
     }
 
-    pub(crate) fn results(&self) -> [u64; 3] {
+    /// How many of this node's claims were won, were taken, and were unavailable.
+    pub fn results(&self) -> [u64; 3] {
         self.results.each_ref().map(|count| count.load(Ordering::Relaxed))
     }
 }

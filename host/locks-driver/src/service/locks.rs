@@ -4,18 +4,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use futures_util::FutureExt;
 use numax_crdt::{Dot, Key, NodeId, VersionVector};
-use numax_inspector::Inspector;
 use numax_locks::{Counters, Found, HolderState, Locks, Membership, Release, Request};
 use numax_replica::{Draft, Replica};
-use numax_runtime::{Bus, ClusterHold, Confirmation, PeerState};
+use numax_runtime::{ClusterHold, Confirmation};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
-use super::lock_driver::{self, LockCall};
-use super::task::Call;
-use super::{ClaimService, Role, STOPPED, jobs};
+use super::{ClaimService, Role};
+use crate::lock_driver::{self, LockCall};
+use crate::task::Call;
+use crate::{STOPPED, storage};
 
 /// The longest time for which a node that stops or retires waits to release its locks. Those that it still holds then are recovered.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -112,18 +111,14 @@ impl Drop for Share {
 
 impl ClaimService {
     /// See [`Backend::lock`](numax_runtime::Backend::lock).
-    pub(crate) async fn lock(
-        &self,
-        key: Key,
-        deadline: Instant,
-    ) -> Result<Option<Box<dyn ClusterHold>>, String> {
+    pub async fn lock(&self, key: Key, deadline: Instant) -> Result<Option<Box<dyn ClusterHold>>, String> {
         match self.role {
             Role::Detached => return Err(DETACHED.to_owned()),
             Role::Configured if !self.is_only_node => {}
             Role::Configured | Role::Alone | Role::Deterministic => return Ok(None),
         }
         let running = self.running.get().ok_or(STOPPED)?;
-        let replica = self.datastore.open_for_module().await?.replica.clone();
+        let replica = self.host.open_for_module().await?;
         let unix_ms = replica.now_ms();
         if !running.lineage.is_saved() && !self.voters.is_empty() {
             let lineage = running.lineage.clone();
@@ -152,7 +147,7 @@ impl ClaimService {
     }
 
     /// Refuses further turns with `reason`, and waits at most for `limit` until the node has released its locks.
-    pub(crate) async fn release_locks(&self, reason: &str, limit: Duration) {
+    pub async fn release_locks(&self, reason: &str, limit: Duration) {
         let Some(running) = self.running.get() else { return };
         let (limit, (reply, taken)) = (limit.min(RELEASE_TIMEOUT), oneshot::channel());
         self.send(LockCall::Close(reason.to_owned(), millis(limit / 2), reply));
@@ -170,43 +165,33 @@ impl ClaimService {
         }
     }
 
-    /// A cluster calls this once, when it starts. The locks then know the members, and are released before this node retires.
-    pub(crate) fn follow_members(self: &Arc<Self>, inspector: &Arc<Inspector>, bus: &Bus) {
-        let (weak, bus) = (Arc::downgrade(inspector), bus.clone());
-        self.locks
-            .members
-            .get_or_init(|| Box::new(move |replica| Some(membership(&*weak.upgrade()?, &bus, replica))));
-        let service = Arc::downgrade(self);
-        inspector.set_retirement_hook(Arc::new(move |is_retiring| {
-            let service = service.upgrade();
-            async move {
-                match service {
-                    Some(service) if is_retiring => {
-                        let reason = "this node is being retired; send the request to another node";
-                        service.release_locks(reason, RELEASE_TIMEOUT).await;
-                    }
-                    Some(service) => service.send(LockCall::Reopen),
-                    None => {}
-                }
-            }
-            .boxed()
-        }));
+    /// Releases the locks of a node that begins to retire, and refuses further turns.
+    pub async fn begin_retirement(&self) {
+        let reason = "this node is being retired; send the request to another node";
+        self.release_locks(reason, RELEASE_TIMEOUT).await;
     }
 
-    pub(crate) async fn read_locks(&self) -> Result<Vec<HeldLock>, String> {
-        let Some((running, open)) =
-            self.running.get().zip(self.datastore.opened()).filter(|_| self.role == Role::Configured)
+    /// Accepts turns again, after a retirement that did not happen.
+    pub fn cancel_retirement(&self) {
+        self.send(LockCall::Reopen);
+    }
+
+    /// The locks that are held or being claimed, as this node's rows have them now. Empty outside a cluster.
+    pub async fn read_locks(&self) -> Result<Vec<HeldLock>, String> {
+        let Some((running, replica)) =
+            self.running.get().zip(self.host.replica()).filter(|_| self.role == Role::Configured)
         else {
             return Ok(Vec::new());
         };
         let (reply, membership) = oneshot::channel();
         self.send(LockCall::Members(reply));
         let membership = membership.await.unwrap_or_default();
-        let found = lock_driver::read(&open.replica, None).await?;
+        let found = lock_driver::read(replica, None).await?;
         Ok(describe(&running.protocol.lock(), &found, &membership))
     }
 
-    pub(crate) fn lock_status(&self) -> LockStatus {
+    /// What the node last knew about the locks. It reads no rows.
+    pub fn lock_status(&self) -> LockStatus {
         let Some(running) = self.running.get() else { return LockStatus::default() };
         let (found, membership) = self.locks.surveyed.lock().clone();
         let protocol = running.protocol.lock();
@@ -218,16 +203,16 @@ impl ClaimService {
         }
     }
 
-    /// See [`Node::release_lock`](crate::Node::release_lock).
-    pub(crate) async fn force_release(&self, lock: &HeldLock) -> Result<bool, String> {
-        let replica = &self.datastore.open().await.map_err(|error| error.to_string())?.replica;
+    /// Removes a claim that [`read_locks`](Self::read_locks) has listed, whatever its state. Returns false if it was released meanwhile.
+    pub async fn force_release(&self, lock: &HeldLock) -> Result<bool, String> {
+        let replica = &self.host.open().await?;
         let release =
             Release { key: lock.key.clone(), owner: lock.owner.clone(), after: VersionVector::new() };
         let edit = move |replica: &Replica, draft: &mut Draft| {
             Ok((release.apply(&replica.reader(), draft)?, draft.take()))
         };
-        let (released, batch) = jobs::with_draft(replica, edit).await?;
-        jobs::commit_durably(replica, batch).await?;
+        let (released, batch) = storage::with_draft(replica, edit).await?;
+        storage::commit_durably(replica, batch).await?;
         for (_, entries) in &mut self.locks.surveyed.lock().0 {
             entries.retain(|entry| entry.owner != lock.owner);
         }
@@ -237,20 +222,6 @@ impl ClaimService {
 
 fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
-}
-
-fn membership(inspector: &Inspector, bus: &Bus, replica: &Replica) -> Membership {
-    let (known, vector) = (inspector.known_nodes().all(), replica.vector());
-    // A holder has written its claim, so the writers include those that this node has never met.
-    let nodes = known.keys().copied().chain(vector.iter().map(|(origin, _)| origin.node));
-    let running =
-        bus.peers().into_iter().filter(|peer| matches!(peer.state, PeerState::Alive | PeerState::Suspect));
-    Membership {
-        members: known.iter().filter(|(_, entry)| entry.serves()).map(|(node, _)| *node).collect(),
-        retired: nodes.filter(|node| inspector.is_retired(*node)).collect(),
-        alive: running.map(|peer| peer.id).collect(),
-        names: known.into_iter().map(|(node, entry)| (node, entry.name)).collect(),
-    }
 }
 
 fn describe(protocol: &Locks, found: &Found, membership: &Membership) -> Vec<HeldLock> {
