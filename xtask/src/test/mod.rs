@@ -2,6 +2,7 @@
 
 #[cfg(test)]
 mod build_graph;
+mod changed;
 mod rust;
 mod sdks;
 
@@ -9,6 +10,7 @@ use crate::setup::{self, Language};
 use crate::tier::Tier;
 use crate::{dependencies, jobs, lint, others, product, shell};
 use anyhow::{Result, ensure};
+use changed::Affected;
 use std::time::{Duration, Instant};
 
 /// Options of `cargo xtask test`.
@@ -17,6 +19,10 @@ pub struct Options {
     /// Run the long tier instead: the tests in xtask/full-tier.txt, the simulator, and the other feature sets.
     #[arg(long, conflicts_with = "others")]
     full: bool,
+    /// Check only what the changes since this Git revision can affect, without the whole-product tests.
+    #[arg(long, value_name = "REVISION", num_args = 0..=1, default_missing_value = "HEAD")]
+    #[arg(conflicts_with_all = ["full", "others"])]
+    changed: Option<String>,
     /// Stop before the whole-product tests.
     #[arg(long)]
     no_product: bool,
@@ -35,6 +41,9 @@ pub fn run(options: &Options) -> Result<()> {
     }
     Language::require_all_in_ci()?;
     setup::toolchain()?;
+    if let Some(revision) = &options.changed {
+        return run_changed(revision, options.jobs);
+    }
     let dashboard = setup::dashboard();
     let (mut tier, mut steps) = (Tier::load(options.full)?, Steps::default());
     if options.full {
@@ -44,13 +53,13 @@ pub fn run(options: &Options) -> Result<()> {
             shell::run(shell::cargo().args(["check", "--package=numax-cli", "--no-default-features"]))
         });
     } else {
-        steps.run("format", || shell::run(shell::cargo().args(["fmt", "--all", "--check"])));
+        steps.run("format", check_format);
         steps.run("clippy", || clippy(&["--workspace", "--all-targets"], dashboard));
         steps.run("lint", lint::run);
         steps.run("dependencies", dependencies::check);
-        steps.run("SDK tests", || sdks::run(&mut tier, options.jobs));
+        steps.run("SDK tests", || sdks::run(&Language::ALL, &mut tier, options.jobs));
     }
-    if let Some(programs) = steps.run("build the Rust tests", || rust::build(&mut tier, dashboard)) {
+    if let Some(programs) = steps.run("build the Rust tests", || rust::build_all(&mut tier, dashboard)) {
         steps.run("Rust tests", || rust::run(programs, &mut tier, options.jobs));
     }
     if options.full {
@@ -68,6 +77,43 @@ pub fn run(options: &Options) -> Result<()> {
     let rest = if options.full { "cargo xtask test" } else { "cargo xtask test --full" };
     eprintln!("\nNothing failed in the {} tier. `{rest}` runs the other tier.", tier.name());
     Ok(())
+}
+
+/// Runs the everyday tests of the packages and SDKs that have changed, and of those that use them.
+fn run_changed(revision: &str, jobs: u8) -> Result<()> {
+    let Affected { packages, sdks, has_scripts } = Affected::since(revision)?;
+    if packages.is_empty() {
+        eprintln!(
+            "Nothing has changed since {revision}. To test commits too, name a revision: --changed main"
+        );
+        return Ok(());
+    }
+    let dashboard = setup::dashboard();
+    let mut tier = Tier::load(false)?;
+    let mut steps = Steps::default();
+    steps.run("format", check_format);
+    // Cargo checks only what has changed. A smaller selection would change features, and check more.
+    steps.run("clippy", || clippy(&["--workspace", "--all-targets"], dashboard));
+    if has_scripts {
+        steps.run("lint", lint::run);
+    }
+    if !sdks.is_empty() {
+        steps.run("SDK tests", || sdks::run(&sdks, &mut tier, jobs));
+    }
+    if let Some(programs) =
+        steps.run("build the Rust tests", || rust::build_some(&packages, &mut tier, dashboard))
+    {
+        steps.run("Rust tests", || rust::run(programs, &mut tier, jobs));
+    }
+    steps.finish()?;
+    eprintln!(
+        "\nNothing failed in what has changed since {revision}. `cargo xtask test` runs all everyday tests."
+    );
+    Ok(())
+}
+
+fn check_format() -> Result<()> {
+    shell::run(shell::cargo().args(["fmt", "--all", "--check"]))
 }
 
 fn clippy(selection: &[&str], dashboard: Option<&str>) -> Result<()> {

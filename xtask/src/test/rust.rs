@@ -6,7 +6,7 @@ use crate::{shell, skips};
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -46,21 +46,50 @@ pub fn documentation(dashboard: Option<&str>) -> Result<()> {
 }
 
 /// Builds the test programs, and selects the tier's tests. All tests of the simulator are in the full tier.
-pub fn build(tier: &mut Tier, dashboard: Option<&str>) -> Result<Vec<Program>> {
+pub fn build_all(tier: &mut Tier, dashboard: Option<&str>) -> Result<Vec<Program>> {
     let mut programs = compile(WORKSPACE, dashboard)?;
     programs.extend(compile(XTASK, None)?);
-    for Program { suite, tests, .. } in &mut programs {
-        tests.retain(|test| tier.includes(&format!("{suite} {test}")));
-    }
+    select(&mut programs, tier);
     if tier.is_full() {
         programs.extend(compile(SIMULATOR, None)?);
     }
+    Ok(in_starting_order(programs))
+}
+
+/// Like [`build_all`] for the everyday tier, but only for these packages.
+pub fn build_some(
+    packages: &BTreeSet<String>,
+    tier: &mut Tier,
+    dashboard: Option<&str>,
+) -> Result<Vec<Program>> {
+    let shared =
+        packages.iter().filter(|name| !["xtask", "numax-sim", "numax-features"].contains(&name.as_str()));
+    let flags: Vec<String> = shared.map(|name| format!("--package={name}")).collect();
+    let mut programs = Vec::new();
+    if !flags.is_empty() {
+        let flags: Vec<&str> = flags.iter().map(String::as_str).chain(["--package=numax-features"]).collect();
+        programs.extend(compile(&flags, dashboard)?);
+    }
+    if packages.contains("xtask") {
+        programs.extend(compile(XTASK, None)?);
+    }
+    select(&mut programs, tier);
+    Ok(in_starting_order(programs))
+}
+
+fn select(programs: &mut [Program], tier: &mut Tier) {
+    for Program { suite, tests, .. } in programs {
+        tests.retain(|test| tier.includes(&format!("{suite} {test}")));
+    }
+}
+
+fn in_starting_order(mut programs: Vec<Program>) -> Vec<Program> {
     // Given no names, a program would run all its tests.
     programs.retain(|program| !program.tests.is_empty());
     // The longest programs should start first. Those that build guests and start nodes take longest.
     let is_slow = |suite: &str| ["cli", "runtime", "sim"].contains(&suite);
     programs.sort_by_key(|program| Reverse((is_slow(&program.suite), program.tests.len())));
-    Ok(programs)
+    programs
 }
 
 fn compile(packages: &[&str], dashboard: Option<&str>) -> Result<Vec<Program>> {

@@ -16,11 +16,13 @@ const SUITES: [(Language, &str, &str); 6] = [
     (Language::Python, "sdk-python", "-m unittest discover -q -s sdk-python/tests -t sdk-python"),
 ];
 
-/// Runs the suites of the languages that this machine has. Their test nodes run in the program, so this builds it first.
-pub fn run(tier: &mut Tier, width: u8) -> Result<()> {
+/// Runs the suites of those of these languages that this machine has. Their test nodes run in the program, so this builds it first.
+pub fn run(languages: &[Language], tier: &mut Tier, width: u8) -> Result<()> {
     let numax = setup::numax()?;
     let (mut suites, mut tally) = (Vec::new(), Tally::default());
-    for (language, name, arguments) in SUITES {
+    for (language, name, arguments) in
+        SUITES.into_iter().filter(|(language, ..)| languages.contains(language))
+    {
         if !language.present() {
             tally.skip(name, &format!("{} is not installed", language.name()));
             continue;
@@ -36,6 +38,8 @@ pub fn run(tier: &mut Tier, width: u8) -> Result<()> {
             command.env("CGO_CFLAGS", "-O0");
         }
         command.args(arguments.split(' ')).env("NUMAX", &numax);
+        // New files in the SDK would make cargo build the program again.
+        command.env("PYTHONDONTWRITEBYTECODE", "1");
         suites.push(Job::new(name, command));
     }
     jobs::run_all(suites, width, |suite| {
