@@ -1,5 +1,6 @@
 //! Lists the files of the SDKs, for `src/sdk.rs`, and the templates, for `src/new.rs`: they hold them.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::Path;
 use std::{env, fs, io};
@@ -27,10 +28,17 @@ fn main() -> io::Result<()> {
 
 /// A constant with the files of a folder, and of the folders in it, whose relative paths are wanted.
 fn held(constant: &str, folder: &Path, wanted: fn(&str) -> bool) -> io::Result<String> {
-    println!("cargo::rerun-if-changed={}", folder.display());
     let mut files = Vec::new();
     list(folder, "", wanted, &mut files)?;
     files.sort();
+    // Cargo scans a watched folder with all that is in it. An SDK's top folder also has its tests and what tools make.
+    let watched: BTreeSet<&str> = match constant {
+        "GO" | "TEMPLATES" => [""].into(),
+        _ => files.iter().filter_map(|name| Some(name.split_once('/')?.0)).collect(),
+    };
+    for subfolder in watched {
+        println!("cargo::rerun-if-changed={}", folder.join(subfolder).display());
+    }
     let mut code = format!("const {constant}: &Files = &[\n");
     for name in files {
         let path = folder.join(&name);

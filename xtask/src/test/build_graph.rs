@@ -14,6 +14,20 @@ fn crates(packages: &[&str], edges: &str) -> BTreeSet<String> {
     lines.filter(|line| !line.is_empty() && !line.starts_with("numax-")).map(Into::into).collect()
 }
 
+/// `test = false` saves a test program, and would silently skip unit tests that someone adds later.
+#[test]
+fn a_library_without_a_test_program_has_no_unit_tests() {
+    let search = |text: &str, files: &str| {
+        let found =
+            shell::program("git").args(["grep", "--untracked", "-l", text, "--", files]).output().unwrap();
+        String::from_utf8(found.stdout).unwrap()
+    };
+    for manifest in search("^test = false", "host/*Cargo.toml").lines() {
+        let sources = manifest.replace("Cargo.toml", "src");
+        assert_eq!(search("#\\[.*test\\]", &sources), "", "remove `test = false` from {manifest}");
+    }
+}
+
 #[test]
 fn the_tests_and_tools_use_the_same_features_as_the_program() {
     let program = crates(&setup::PROGRAM, "normal,build");
