@@ -11,7 +11,7 @@ use axum::response::Response;
 use http::header::{AUTHORIZATION, HOST};
 use http::uri::Authority;
 use http::{HeaderMap, Method};
-use numax_introspect::Problem;
+use numax_api_types::Problem;
 
 use crate::api::{ApiError, Caller};
 use crate::token::Token;

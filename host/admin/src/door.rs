@@ -8,7 +8,7 @@ use std::sync::{Arc, LazyLock};
 
 use axum::Router;
 use axum::middleware::from_fn_with_state;
-use numax_introspect::{RuntimeControl, RuntimeIntrospection};
+use numax_api_types::{RuntimeControl, RuntimeIntrospection};
 use numax_os::local_socket::Listener;
 use numax_os::ports::{OwnPort, Protocol};
 use tokio::net::TcpListener;

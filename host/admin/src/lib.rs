@@ -1,4 +1,4 @@
-//! The HTTP API of a running node, and its client. The API knows the node only through the traits of `numax-introspect`.
+//! The HTTP API of a running node, and its client. The API knows the node only through the traits of `numax-api-types`.
 //!
 //! - [`Door`] serves the API on the control socket in the node's datastore.
 //! - [`ApiListener`] serves the same API on TCP, with tokens and TLS. It also guards the dashboard's pages.

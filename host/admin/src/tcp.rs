@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::middleware::from_fn_with_state;
-use numax_introspect::RuntimeControl;
+use numax_api_types::RuntimeControl;
 use numax_os::ports::{OwnPort, Protocol};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, spawn_blocking};

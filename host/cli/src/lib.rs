@@ -20,7 +20,7 @@ mod upload;
 
 use std::process::ExitCode;
 
-use numax_introspect::Build;
+use numax_api_types::Build;
 
 use crate::args::Command;
 use crate::commands::node::Action;

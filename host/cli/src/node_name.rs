@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use numax_admin::ClientError;
-use numax_introspect::FoundNode;
+use numax_api_types::FoundNode;
 
 use crate::exit::Failure;
 use crate::target::Running;

@@ -4,7 +4,7 @@ use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use numax_introspect::format::size;
+use numax_api_types::format::size;
 
 /// Steps of a build or a start, on stderr: one line each, with the time it took when stderr is a
 /// terminal.

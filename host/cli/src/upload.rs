@@ -6,7 +6,7 @@ use std::{fs, io};
 
 use bytes::Bytes;
 use numax_admin::MAX_UPLOAD;
-use numax_introspect::Upload;
+use numax_api_types::Upload;
 use numax_node::config::ModuleConfig;
 
 use crate::exit::Failure;

@@ -23,7 +23,7 @@ mod written;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use numax_introspect::CommandInput;
+use numax_api_types::CommandInput;
 use numax_policy::toml_report::TomlError;
 use numax_policy::{Policy, PolicyError, path_for};
 use numax_runtime::Guarantee;

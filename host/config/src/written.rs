@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::path::{Path, absolute};
 
-use numax_introspect::{SettingFacts, text};
+use numax_api_types::{SettingFacts, text};
 use numax_policy::text::quote;
 use numax_snapshots::Location;
 use serde_json::Value;

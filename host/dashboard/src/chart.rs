@@ -1,8 +1,8 @@
 //! Line charts in SVG. Labels are placed in percent and only the lines are stretched, so text keeps its size at any width.
 
 use maud::{Markup, html};
-use numax_introspect::format::{count, latency, percent, rate};
-use numax_introspect::views::Sample;
+use numax_api_types::format::{count, latency, percent, rate};
+use numax_api_types::views::Sample;
 
 use crate::widgets::or_dash;
 

@@ -1,8 +1,8 @@
 //! The frame around every view.
 
 use maud::{DOCTYPE, Markup, html};
-use numax_introspect::format::rate;
-use numax_introspect::views::{Overview, Severity};
+use numax_api_types::format::rate;
+use numax_api_types::views::{Overview, Severity};
 
 use crate::location::{Params, View};
 use crate::widgets::{alert, class_of, state, text};

@@ -1,4 +1,4 @@
-//! The web dashboard. It knows the node only through the traits of `numax-introspect`; `numax-admin` provides the
+//! The web dashboard. It knows the node only through the traits of `numax-api-types`; `numax-admin` provides the
 //! listener and checks each request's token.
 //!
 //! The server renders every page, including its SVG charts. A page then opens one stream of server-sent events, and
@@ -24,7 +24,7 @@ use std::io;
 use std::sync::Arc;
 
 use numax_admin::{ApiConfig, ApiListener};
-use numax_introspect::RuntimeControl;
+use numax_api_types::RuntimeControl;
 use tokio::sync::watch;
 
 pub use assets::Libraries;

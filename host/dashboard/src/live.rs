@@ -11,7 +11,7 @@ use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
 use maud::{Markup, html};
 use numax_admin::Viewer;
-use numax_introspect::RuntimeControl;
+use numax_api_types::RuntimeControl;
 use tokio::sync::watch;
 
 use crate::location::{Params, View};

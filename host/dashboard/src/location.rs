@@ -1,6 +1,6 @@
 //! The URL of a page: a view and its query parameters.
 
-use numax_introspect::{JobState, QueueFacts};
+use numax_api_types::{JobState, QueueFacts};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, PartialEq, Deserialize)]

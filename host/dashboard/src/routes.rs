@@ -15,7 +15,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use maud::Markup;
 use numax_admin::Viewer;
-use numax_introspect::{Problem, RuntimeControl};
+use numax_api_types::{Problem, RuntimeControl};
 
 use crate::actions::Action;
 use crate::actions::jobs::JobButton;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
-use numax_introspect::format::{clip, latency, rate};
-use numax_introspect::views::{ClusterFacts, ClusterNode, Severity};
+use numax_api_types::format::{clip, latency, rate};
+use numax_api_types::views::{ClusterFacts, ClusterNode, Severity};
 
 use crate::widgets::{class_of, text};
 
@@ -123,7 +123,7 @@ fn short_name(name: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use numax_introspect::views::LinkFacts;
+    use numax_api_types::views::LinkFacts;
 
     use super::*;
 

@@ -4,9 +4,9 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::Path;
 
 use maud::{Markup, html};
-use numax_introspect::Problem;
-use numax_introspect::format::{ago, clip, clip_middle, printable, split_end};
-use numax_introspect::views::Severity;
+use numax_api_types::Problem;
+use numax_api_types::format::{ago, clip, clip_middle, printable, split_end};
+use numax_api_types::views::Severity;
 
 /// Characters of one text from a user, a guest or a peer.
 const MAX_TEXT: usize = 1000;

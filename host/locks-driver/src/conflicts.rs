@@ -4,10 +4,10 @@ use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
 
+use numax_api_types::Trouble;
+use numax_api_types::format::{clip, count};
 use numax_claims::{Conflicts, rows};
 use numax_crdt::{Kind, Range};
-use numax_introspect::Trouble;
-use numax_introspect::format::{clip, count};
 use numax_replica::{Draft, DraftError, Replica};
 use numax_tasks::spawn_blocking;
 use numax_text::escape::escape;

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use numax_api_types::Trouble;
 use numax_config::{self as config, NodeConfig};
 use numax_crdt::NodeId;
-use numax_introspect::Trouble;
 use numax_net::ClusterName;
 use numax_os::files::Space;
 use numax_replica::{

@@ -12,7 +12,7 @@
 //! | `background` | Clean up, measure, and send telemetry |
 //! | `views`, `logs` | Gather what the dashboard and `numax top` show |
 //! | `node`, `modules` | Hold and start the parts above |
-//! | `api` | Implement the traits of [`numax_introspect`] |
+//! | `api` | Implement the traits of [`numax_api_types`] |
 //!
 //! Another protocol gets a driver crate like [`numax_locks_driver`]. [`Node::start`] creates its service,
 //! and `cluster` passes it its messages.
@@ -48,9 +48,9 @@ pub use modules::Modules;
 pub use network::membership::is_member;
 pub use node::Node;
 pub use numax_config as config;
-pub use numax_inspector::nodes_known_to;
 pub use numax_locks::{Counters as LockCounters, HolderState};
 pub use numax_locks_driver::{HeldLock, LockStatus};
+pub use numax_peer_reports::nodes_known_to;
 pub use numax_supervisor::{
     ModuleError, RestoredRelease, State, Status, VariableError, Yjs, audit_log, guarded, has_uploads, load,
     resolve_variables, signing,

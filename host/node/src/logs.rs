@@ -4,7 +4,7 @@ use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use numax_introspect::{Level, LogRecord};
+use numax_api_types::{Level, LogRecord};
 
 /// The memory of the buffer, in bytes: about 1,500 ordinary records.
 const CAPACITY: usize = 256 << 10;

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use numax_api_types::Problem;
+use numax_api_types::problem::unavailable;
+use numax_api_types::views::{KnownMember, SAMPLE_SECONDS};
 use numax_config::{NodeConfig, Setting};
 use numax_crdt::NodeId;
-use numax_inspector::Totals;
-use numax_introspect::Problem;
-use numax_introspect::problem::unavailable;
-use numax_introspect::views::{KnownMember, SAMPLE_SECONDS};
 use numax_jobs_driver::Jobs;
+use numax_peer_reports::Totals;
 use numax_releases::Hash;
 use numax_replica::Replica;
 use numax_supervisor::{Host, HostError, ModuleError, Releases, Supervisor, start_deployed};
@@ -21,7 +21,7 @@ use crate::background::telemetry::Telemetry;
 use crate::identity::cluster_id::release_cluster_id;
 use crate::{Node, NodeError};
 
-/// A node with its modules. It dereferences to their [`Supervisor`], and implements the traits of [`numax_introspect`].
+/// A node with its modules. It dereferences to their [`Supervisor`], and implements the traits of [`numax_api_types`].
 /// Clones share their state.
 #[derive(Clone)]
 pub struct Modules(Arc<Parts>);

@@ -4,16 +4,16 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use numax_api_types::meters::ClusterMeters;
 use numax_config::{CopiesShort, CopyCount, NodeConfig, follow};
 use numax_crdt::{Dot, Key, NodeId};
 use numax_expiry::ClusterTime;
-use numax_inspector::{Inspector, KnownNodes, Names, Throughput};
-use numax_introspect::meters::ClusterMeters;
 use numax_jobs::JobName;
 use numax_jobs_driver::Jobs;
 use numax_locks_driver::{ClaimService, ConflictWatch, HeldLock, LockStatus};
 use numax_os::files::Space;
 use numax_os::ports::{OwnPort, Protocol};
+use numax_peer_reports::{Inspector, KnownNodes, Names, Throughput};
 use numax_replica::{Health, OpenError, Replica};
 use numax_runtime::{Backend, Bus, ClusterHold, CopiesConfig, Deterministic, PeerView};
 use numax_snapshots::Manifest;

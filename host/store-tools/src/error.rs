@@ -1,6 +1,6 @@
 //! What can go wrong, by who has to act.
 
-use numax_introspect::Problem;
+use numax_api_types::Problem;
 use numax_replica::{DraftError, LogError, OpenError};
 use numax_store::{DiskError, KvError};
 

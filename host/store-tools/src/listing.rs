@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use numax_introspect::problem::unavailable;
-use numax_introspect::{KeyPage, KeyQuery, Problem};
+use numax_api_types::problem::unavailable;
+use numax_api_types::{KeyPage, KeyQuery, Problem};
 use numax_replica::Replica;
 use parking_lot::Mutex;
 use tokio::task::AbortHandle;

@@ -2,9 +2,9 @@
 
 use std::ops::Bound;
 
+use numax_api_types::{KeyFacts, KeyPage, KeyQuery, ValueFacts, ValueQuery};
 use numax_crdt::names::time;
 use numax_crdt::{Key, Kind};
-use numax_introspect::{KeyFacts, KeyPage, KeyQuery, ValueFacts, ValueQuery};
 use numax_store::Table;
 use numax_text::escape::{escape, unescape};
 use serde_json::{Value as Json, json};

@@ -1,11 +1,11 @@
 //! Short descriptions of values and rows, for views that refresh often. They read only the first rows of a value.
 
 use bytes::Bytes;
+use numax_api_types::format::{clip, size};
+use numax_api_types::views::SummaryQuery;
 use numax_crdt::family::{HEAD, describe, entries, exists, lists};
 use numax_crdt::limits::{MAX_KEY, RESERVED_PREFIX};
 use numax_crdt::{Dot, Hlc, Key, Kind, Range, RowFacts, Rows, RowsInOrder};
-use numax_introspect::format::{clip, size};
-use numax_introspect::views::SummaryQuery;
 use numax_replica::at_rest::{StateView, now_ms};
 use numax_text::escape::{escape, unescape};
 

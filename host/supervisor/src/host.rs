@@ -3,10 +3,10 @@
 use std::error::Error;
 use std::path::Path;
 
+use numax_api_types::Problem;
+use numax_api_types::views::KnownMember;
 use numax_config::Setting;
 use numax_crdt::NodeId;
-use numax_introspect::Problem;
-use numax_introspect::views::KnownMember;
 use numax_jobs_driver::Jobs;
 use numax_releases::Hash;
 use numax_replica::Replica;

@@ -1,7 +1,7 @@
 //! The state of the UI, and what each key does to it.
 
-use numax_introspect::format::now_ms;
-use numax_introspect::views::Overview;
+use numax_api_types::format::now_ms;
+use numax_api_types::views::Overview;
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
 use crate::data::{Action, Data, Request, View};

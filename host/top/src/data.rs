@@ -1,11 +1,11 @@
 //! The requests to the node, and the data that they return.
 
 use numax_admin::{Client, ClientError};
-use numax_introspect::views::{
+use numax_api_types::views::{
     ClusterFacts, Convergence, OperationPage, OperationQuery, Overview, Sample, SummaryPage, SummaryQuery,
     ValueDetail,
 };
-use numax_introspect::{LogRecord, ModuleFacts};
+use numax_api_types::{LogRecord, ModuleFacts};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(crate) enum View {

@@ -1,7 +1,7 @@
 //! Screens drawn from made-up facts. `xtask/browser/tests` drives the program in tmux against real nodes.
 
-use numax_introspect::views::*;
-use numax_introspect::{Level, LogRecord, ModuleFacts, Trouble};
+use numax_api_types::views::*;
+use numax_api_types::{Level, LogRecord, ModuleFacts, Trouble};
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::crossterm::event::KeyCode;

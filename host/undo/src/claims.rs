@@ -1,10 +1,10 @@
 //! Claims. One that was won in the period is released. An earlier owner gets its key back only through the vote, and until then
 //! the key stays with its present owner.
 
+use numax_api_types::{UndoEntry, UndoOutcome};
 use numax_claims::Handover;
 use numax_claims::rows::{self, Entry};
 use numax_crdt::{Key, Kind, Op, Range, RowName, family::entries};
-use numax_introspect::{UndoEntry, UndoOutcome};
 use numax_replica::at_rest::StateView;
 
 use crate::{

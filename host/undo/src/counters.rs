@@ -9,8 +9,8 @@
 //! ```
 
 use bytes::{Buf, BufMut, Bytes};
+use numax_api_types::{UndoEntry, UndoOutcome};
 use numax_crdt::{Key, Kind, codec::Reader, family::counters};
-use numax_introspect::{UndoEntry, UndoOutcome};
 use numax_replica::{Draft, DraftError};
 
 use crate::{

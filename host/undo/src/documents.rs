@@ -1,7 +1,7 @@
 //! Documents. Deleted Yjs items never return, so the earlier content is written as a new edit.
 
+use numax_api_types::{UndoEntry, UndoOutcome};
 use numax_crdt::{Key, Kind, text::Splice};
-use numax_introspect::{UndoEntry, UndoOutcome};
 use numax_replica::at_rest::StateView;
 use numax_store_tools::value::Value;
 use numax_yjs::{RichDocument, Update, Upload};

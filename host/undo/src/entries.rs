@@ -1,9 +1,9 @@
 //! Registers, maps, sets, lists and expiring values: entries that get their earlier rows back.
 
 use bytes::Bytes;
+use numax_api_types::{UndoEntry, UndoOutcome};
 use numax_crdt::{Key, Kind, Position, family::lists};
 use numax_expiry::Row as ExpiringRow;
-use numax_introspect::{UndoEntry, UndoOutcome};
 use numax_store_tools::{extended::readable, import::NO_RESTORE};
 
 use crate::{

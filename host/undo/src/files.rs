@@ -1,9 +1,9 @@
 //! Files. The chunks of a replaced file are removed, so the earlier content is uploaded again, and its manifest comes last.
 
 use bytes::Bytes;
+use numax_api_types::{UndoEntry, UndoOutcome};
 use numax_blobs::{MANIFEST_ROW, Manifest, Sweep, Upload, read_rows};
 use numax_crdt::{Key, Kind, Put};
-use numax_introspect::{UndoEntry, UndoOutcome};
 use numax_replica::{DraftError, at_rest::StateView};
 use tokio::runtime::Handle;
 

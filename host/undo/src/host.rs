@@ -1,7 +1,7 @@
 //! What an undo needs from the node that runs it.
 
+use numax_api_types::UndoEntry;
 use numax_crdt::Key;
-use numax_introspect::UndoEntry;
 
 use crate::UndoError;
 

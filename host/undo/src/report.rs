@@ -1,7 +1,7 @@
 //! Describes entries for the operator.
 
+use numax_api_types::{UndoEntry, UndoOutcome, format::clip};
 use numax_crdt::{Key, Kind};
-use numax_introspect::{UndoEntry, UndoOutcome, format::clip};
 use numax_text::escape::escape;
 
 /// Characters of a value or a field that a report shows.

@@ -1,9 +1,9 @@
 //! The rule for one row in which the last writer wins.
 
 use bytes::Bytes;
+use numax_api_types::UndoOutcome;
 use numax_blobs::Manifest;
 use numax_crdt::{Hlc, Key, Kind, Put, Write};
-use numax_introspect::UndoOutcome;
 
 use crate::{
     UndoError,

@@ -1,7 +1,7 @@
 //! Visits the keys of every family.
 
+use numax_api_types::UndoSummary;
 use numax_crdt::{Key, Kind, Op, RowName};
-use numax_introspect::UndoSummary;
 use numax_replica::{Draft, Replica, at_rest::StateView};
 
 use crate::{

@@ -3,10 +3,10 @@
 //! So the undo replaces all writes of the row by one that holds the earlier total.
 
 use bytes::Bytes;
+use numax_api_types::{UndoEntry, UndoOutcome};
 use numax_crdt::names::time;
 use numax_crdt::{Hlc, Key, Kind, Put, Write};
 use numax_expiry::Window;
-use numax_introspect::{UndoEntry, UndoOutcome};
 
 use crate::{
     UndoError,

@@ -1,9 +1,9 @@
 //! Collects an undo's writes into batches, and reports each entry once its outcome is known.
 
 use bytes::Bytes;
+use numax_api_types::{UndoEntry, UndoOutcome, UndoSummary};
 use numax_crdt::names::time;
 use numax_crdt::{Key, Kind, Put, Write};
-use numax_introspect::{UndoEntry, UndoOutcome, UndoSummary};
 use numax_replica::{Draft, DraftError, LocalBatch, Mark, Replica, WriterId};
 use tokio::runtime::Handle;
 

@@ -205,14 +205,14 @@ pub enum Message {
     Inspect {
         /// Chosen by the sender, and repeated in the reply.
         id: u64,
-        /// JSON that the crate `numax-inspector` defines.
+        /// JSON that the crate `numax-peer-reports` defines.
         body: Bytes,
     },
     /// The reply to [`Inspect`](Self::Inspect). Optional.
     Inspected {
         /// The number of the request.
         id: u64,
-        /// JSON that the crate `numax-inspector` defines.
+        /// JSON that the crate `numax-peer-reports` defines.
         body: Bytes,
     },
     /// Requests [receipts](Self::Receipt) until the receiver stores these batches. Optional: a node that skips it is not

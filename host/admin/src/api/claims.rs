@@ -1,6 +1,6 @@
 //! Claims and the attempts to win them.
 
-use numax_introspect::{ClaimFacts, ClaimPage, ClaimQuery, ReleaseQuery, Released};
+use numax_api_types::{ClaimFacts, ClaimPage, ClaimQuery, ReleaseQuery, Released};
 
 use super::error::ApiResult;
 use super::extract::{Format, Node, Params, Segment, json};

@@ -6,7 +6,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use http::HeaderMap;
 use http::header::{ACCEPT, CONTENT_TYPE};
-use numax_introspect::Command;
+use numax_api_types::Command;
 use serde::Serialize;
 use tokio::sync::mpsc::{Receiver, channel};
 use utoipa::ToSchema;

@@ -4,7 +4,7 @@ use axum::Json;
 use axum::response::{IntoResponse, Response};
 use http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
 use http::{Method, StatusCode, Uri};
-use numax_introspect::Problem;
+use numax_api_types::Problem;
 use serde::Serialize;
 use utoipa::ToSchema;
 

@@ -12,7 +12,7 @@ use http::header::{ACCEPT, CONTENT_TYPE};
 use http::request::Parts;
 use http_body::Body as _;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
-use numax_introspect::{Problem, RuntimeControl};
+use numax_api_types::{Problem, RuntimeControl};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

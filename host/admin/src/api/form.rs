@@ -6,7 +6,7 @@ use axum::extract::multipart::MultipartError;
 use axum::extract::{FromRequest, Multipart, Request};
 use bytes::Bytes;
 use http::StatusCode;
-use numax_introspect::{CommandInput, Problem, Upload};
+use numax_api_types::{CommandInput, Problem, Upload};
 use utoipa::ToSchema;
 
 use super::error::{ApiError, ApiResult, too_large};

@@ -1,6 +1,6 @@
 //! The changes of a key.
 
-use numax_introspect::{HistoryQuery, KeyHistory};
+use numax_api_types::{HistoryQuery, KeyHistory};
 
 use super::error::ApiResult;
 use super::extract::{Format, Node, Params};

@@ -1,6 +1,6 @@
 //! Job queues and their jobs.
 
-use numax_introspect::{
+use numax_api_types::{
     JobAction, JobDetail, JobFacts, JobPage, JobQuery, JobSelection, JobsChanged, QueueFacts, QueueList,
 };
 

@@ -3,7 +3,7 @@
 use axum::extract::Request;
 use axum::response::IntoResponse;
 use http::StatusCode;
-use numax_introspect::{ImportOptions, Imported, KeyFacts, KeyPage, KeyQuery, KeyWrite, ValueQuery};
+use numax_api_types::{ImportOptions, Imported, KeyFacts, KeyPage, KeyQuery, KeyWrite, ValueQuery};
 use serde::Deserialize;
 use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};

@@ -1,6 +1,6 @@
 //! The holds on cluster locks.
 
-use numax_introspect::{LockFacts, LockList, LockQuery};
+use numax_api_types::{LockFacts, LockList, LockQuery};
 
 use super::error::ApiResult;
 use super::extract::{Format, Node, Params, Segment, json};

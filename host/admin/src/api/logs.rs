@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use axum::response::sse::{Event, Sse};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
-use numax_introspect::{Level, LogRecord};
+use numax_api_types::{Level, LogRecord};
 use serde::Deserialize;
 use utoipa::IntoParams;
 

@@ -28,7 +28,7 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::routing::{delete, get};
-use numax_introspect::RuntimeControl;
+use numax_api_types::RuntimeControl;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 

@@ -2,7 +2,7 @@
 
 use axum::response::IntoResponse;
 use http::StatusCode;
-use numax_introspect::{Activation, Check, ModuleFacts, Problem, UploadMode, Uploaded, text};
+use numax_api_types::{Activation, Check, ModuleFacts, Problem, UploadMode, Uploaded, text};
 use serde::Deserialize;
 use utoipa::IntoParams;
 

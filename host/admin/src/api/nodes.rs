@@ -1,6 +1,6 @@
 //! Finding nodes by name, and retiring them.
 
-use numax_introspect::{FoundNode, RetireRequest, RetiredNode};
+use numax_api_types::{FoundNode, RetireRequest, RetiredNode};
 
 use super::error::ApiResult;
 use super::extract::{JsonBody, NoParams, Node, Segment, json};

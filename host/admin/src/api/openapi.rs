@@ -1,6 +1,6 @@
 //! The parts of the OpenAPI document that all operations share.
 
-use numax_introspect::Level;
+use numax_api_types::Level;
 use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityScheme};
 use utoipa::openapi::{Content, OpenApi, Ref, ResponseBuilder};
 

@@ -2,7 +2,7 @@
 
 use axum::response::IntoResponse;
 use http::StatusCode;
-use numax_introspect::{FoundNode, KnownNode, MemberFacts, Problem, text};
+use numax_api_types::{FoundNode, KnownNode, MemberFacts, Problem, text};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 

@@ -2,7 +2,7 @@
 
 use axum::extract::{FromRequest, Multipart, Request};
 use bytes::Bytes;
-use numax_introspect::{Problem, Publication, ReleaseList, Uploaded};
+use numax_api_types::{Problem, Publication, ReleaseList, Uploaded};
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 

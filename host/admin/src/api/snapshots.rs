@@ -3,7 +3,7 @@
 use axum::Extension;
 use axum::response::IntoResponse;
 use http::StatusCode;
-use numax_introspect::{ListedSnapshot, SnapshotFacts};
+use numax_api_types::{ListedSnapshot, SnapshotFacts};
 use serde::Deserialize;
 use utoipa::IntoParams;
 

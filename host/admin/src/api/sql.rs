@@ -1,6 +1,6 @@
 //! Queries on a module's tables.
 
-use numax_introspect::{CheckResults, ChecksQuery, SqlQuery, SqlResult};
+use numax_api_types::{CheckResults, ChecksQuery, SqlQuery, SqlResult};
 
 use super::error::ApiResult;
 use super::extract::{Format, Node, Params, Segment};

@@ -9,7 +9,7 @@ use axum::routing::any;
 use bytes::Bytes;
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
-use numax_introspect::{
+use numax_api_types::{
     NodeFacts, NodeState, RuntimeIntrospection, SettingFacts, TelemetryReport, prometheus, text,
 };
 use serde::Serialize;

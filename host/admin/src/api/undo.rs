@@ -3,7 +3,7 @@
 use axum::body::Body;
 use axum::response::IntoResponse;
 use futures_util::stream;
-use numax_introspect::{UndoEvent, UndoRequest};
+use numax_api_types::{UndoEvent, UndoRequest};
 
 use super::error::ApiResult;
 use super::extract::{JsonBody, NoParams, Node};

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use axum::response::IntoResponse;
 use axum::response::sse::{Event, Sse};
 use futures_util::{StreamExt, stream};
-use numax_introspect::views::{
+use numax_api_types::views::{
     ClusterFacts, Convergence, OperationPage, OperationQuery, Overview, Sample, SummaryPage, SummaryQuery,
     ValueDetail,
 };

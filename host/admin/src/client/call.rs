@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use http::Method;
-use numax_introspect::{CommandInput, Problem, Upload};
+use numax_api_types::{CommandInput, Problem, Upload};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 

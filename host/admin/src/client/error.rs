@@ -4,7 +4,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use numax_introspect::Problem;
+use numax_api_types::Problem;
 
 /// Why a request to a node failed.
 #[derive(Debug, thiserror::Error)]

@@ -1,7 +1,7 @@
 //! Requests about job queues.
 
 use http::Method;
-use numax_introspect::{
+use numax_api_types::{
     JobAction, JobDetail, JobPage, JobQuery, JobSelection, JobsChanged, QueueFacts, QueueList,
 };
 

@@ -17,8 +17,8 @@ use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST};
 use http::{Method, Request};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
-use numax_introspect::views::Convergence;
-use numax_introspect::{
+use numax_api_types::views::Convergence;
+use numax_api_types::{
     Activation, CheckResults, ChecksQuery, ClaimPage, ClaimQuery, Command, CommandInput, FoundNode,
     ImportOptions, Imported, KeyPage, KeyQuery, ListedSnapshot, LockKind, LockList, LockQuery, LogRecord,
     Problem, ReleaseQuery, Released, RetireRequest, RetiredNode, SnapshotFacts, SqlQuery, SqlResult, Upload,
@@ -143,8 +143,8 @@ impl Client {
     /// Gets the latest changes of a key. There is no timeout, because the node may read a long archive.
     pub async fn key_history(
         &self,
-        query: &numax_introspect::HistoryQuery,
-    ) -> Result<numax_introspect::KeyHistory> {
+        query: &numax_api_types::HistoryQuery,
+    ) -> Result<numax_api_types::KeyHistory> {
         self.parsed(Call::new(Method::GET, &["history"]).query(query)?).await
     }
 

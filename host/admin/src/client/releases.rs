@@ -1,7 +1,7 @@
 //! The requests about releases.
 
 use http::Method;
-use numax_introspect::{Check, Publication, ReleaseList, Uploaded};
+use numax_api_types::{Check, Publication, ReleaseList, Uploaded};
 
 use super::call::{Call, Form};
 use super::{Client, Result, SWITCH_TIMEOUT, within};

@@ -3,7 +3,7 @@
 use bytes::BytesMut;
 use http::Method;
 use http_body_util::BodyExt;
-use numax_introspect::{Problem, UndoEvent, UndoRequest, UndoSummary};
+use numax_api_types::{Problem, UndoEvent, UndoRequest, UndoSummary};
 
 use super::{Call, Client, Result, parse};
 

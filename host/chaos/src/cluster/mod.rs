@@ -12,7 +12,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use numax_admin::Client;
-use numax_introspect::ModuleFacts;
+use numax_api_types::ModuleFacts;
 use numax_os::children::Group;
 use numax_relay::Relay;
 use serde_json::Value;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use numax_admin::{Client, ClientError};
-use numax_introspect::views::{ClusterFacts, Convergence};
+use numax_api_types::views::{ClusterFacts, Convergence};
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
 

@@ -7,8 +7,8 @@ mod text;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use numax_introspect::format::count;
-use numax_introspect::{CheckResult, KeyChange};
+use numax_api_types::format::count;
+use numax_api_types::{CheckResult, KeyChange};
 use serde::Serialize;
 
 use crate::schedule::FaultKind;

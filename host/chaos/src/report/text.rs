@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use numax_introspect::format::{clip, count, counted, printable, wrap};
+use numax_api_types::format::{clip, count, counted, printable, wrap};
 
 use super::{Failure, FailureKind, History, Injected, Outcome, Report};
 use crate::schedule::FaultKind;

@@ -3,9 +3,9 @@
 use std::time::{Duration, Instant};
 
 use numax_admin::Client;
-use numax_introspect::format::counted;
-use numax_introspect::views::Convergence;
-use numax_introspect::{CheckOutcome, CheckResult, ChecksQuery, ModuleFacts};
+use numax_api_types::format::counted;
+use numax_api_types::views::Convergence;
+use numax_api_types::{CheckOutcome, CheckResult, ChecksQuery, ModuleFacts};
 use tokio::time::{sleep, timeout};
 
 use super::exceptions::LOG_DELAY;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use numax_introspect::SqlQuery;
+use numax_api_types::SqlQuery;
 use tokio::time::timeout;
 
 use super::Test;

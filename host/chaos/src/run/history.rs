@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use numax_admin::Client;
-use numax_introspect::{CheckResult, HistoryQuery, KeyChange, SqlResult};
+use numax_api_types::{CheckResult, HistoryQuery, KeyChange, SqlResult};
 use numax_policy::tables::{Source, Table};
 use tokio::time::timeout;
 

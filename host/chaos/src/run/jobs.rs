@@ -1,8 +1,8 @@
 //! Counts the module's jobs, and fails the test for one that has failed. A handler asks for a retry by an exception, so that alone is no failure.
 
 use numax_admin::Client;
-use numax_introspect::format::{clip, counted};
-use numax_introspect::{JobQuery, JobState, QueueFacts};
+use numax_api_types::format::{clip, counted};
+use numax_api_types::{JobQuery, JobState, QueueFacts};
 
 use super::Test;
 use crate::cluster::node_name;

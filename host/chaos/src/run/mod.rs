@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
-use numax_introspect::format::{counted, now_ms};
+use numax_api_types::format::{counted, now_ms};
 use numax_os::children::FolderGuard;
 use numax_policy::Policy;
 use tokio::net::TcpListener;
@@ -330,7 +330,7 @@ impl<'a> Test<'a> {
         if let Some(&errors) = report.requests.by_status.get(&500) {
             let example = self.cluster.indexes().find_map(|node| self.logged_error(node, |_| true));
             let example = example
-                .map(|error| format!(" A node logged: {}", numax_introspect::format::clip(&error, 300)));
+                .map(|error| format!(" A node logged: {}", numax_api_types::format::clip(&error, 300)));
             let errors = counted(errors, "response", "responses");
             notes.push(format!("{errors} had the status 500.{}", example.unwrap_or_default()));
         }

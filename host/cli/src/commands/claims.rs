@@ -1,8 +1,8 @@
 //! `numax claims`.
 
 use clap::{Args, Subcommand};
-use numax_introspect::format::{counted, printable};
-use numax_introspect::{ClaimFacts, ClaimQuery, ReleaseQuery};
+use numax_api_types::format::{counted, printable};
+use numax_api_types::{ClaimFacts, ClaimQuery, ReleaseQuery};
 use serde_json::json;
 
 use super::{print, print_checked, print_json};

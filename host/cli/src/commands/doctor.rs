@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use numax_api_types::format::size;
 use numax_builder::{BuildError, Language, detect, tools};
-use numax_introspect::format::size;
 use numax_os::files::Space;
 use numax_os::process::raise_open_files;
 use numax_runtime::{Engine, EngineConfig};

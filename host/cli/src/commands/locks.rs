@@ -1,8 +1,8 @@
 //! `numax locks`.
 
 use clap::{Args, Subcommand};
-use numax_introspect::format::{ago, printable, wrap};
-use numax_introspect::{LockFacts, LockKind, LockState};
+use numax_api_types::format::{ago, printable, wrap};
+use numax_api_types::{LockFacts, LockKind, LockState};
 use numax_text::escape::{escape, unescape};
 
 use super::print_checked;

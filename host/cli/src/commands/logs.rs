@@ -4,8 +4,8 @@ use std::io::{self, Write};
 use std::ops::ControlFlow;
 
 use clap::Args;
-use numax_introspect::LogRecord;
-use numax_introspect::format::is_bidi_control;
+use numax_api_types::LogRecord;
+use numax_api_types::format::is_bidi_control;
 
 use crate::exit::Failure;
 use crate::target::TargetArgs;
@@ -68,7 +68,7 @@ mod tests {
     #[test]
     fn a_guest_cannot_control_the_terminal() {
         let (module, message) = (Some("shop".to_owned()), "\x1b[2J\rone\ntwo".to_owned());
-        let record = LogRecord { seq: 1, time_ms: 0, level: numax_introspect::Level::Info, module, message };
+        let record = LogRecord { seq: 1, time_ms: 0, level: numax_api_types::Level::Info, module, message };
         assert_eq!(format_record(&record), "1970-01-01T00:00:00.000Z  INFO shop: \\u{1b}[2J\\rone\n    two");
     }
 }

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use clap::Args;
 use numax_admin::ClientError;
+use numax_api_types::format::printable;
+use numax_api_types::{AuthorityKind, FoundNode, KnownNode, RetireOutcome, RetireRequest};
 use numax_crdt::NodeId;
-use numax_introspect::format::printable;
-use numax_introspect::{AuthorityKind, FoundNode, KnownNode, RetireOutcome, RetireRequest};
 use numax_net::ca::{self, Authority};
 use numax_policy::text::parse_duration;
 use serde_json::json;

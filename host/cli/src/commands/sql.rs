@@ -3,7 +3,7 @@
 use std::io::{IsTerminal, stdout};
 
 use clap::Args;
-use numax_introspect::{ChecksQuery, SqlQuery};
+use numax_api_types::{ChecksQuery, SqlQuery};
 use serde_json::{Number, Value, json};
 
 use super::print_checked;

@@ -1,7 +1,7 @@
 //! `numax telemetry`.
 
 use clap::{Args, Subcommand};
-use numax_introspect::TelemetryReport;
+use numax_api_types::TelemetryReport;
 use serde_json::Value;
 
 use super::print;

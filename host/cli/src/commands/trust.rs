@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use numax_introspect::FoundNode;
+use numax_api_types::FoundNode;
 use numax_net::ca::{self, Authority, IssueOptions};
 use numax_net::identity::FOLDER;
 use numax_net::join::{Invitation, InviteOptions, Token};

@@ -2,7 +2,7 @@
 
 use std::fmt::{Debug, Write};
 
-use numax_introspect::Level;
+use numax_api_types::Level;
 use tracing::field::{Field, Visit};
 use tracing::{Event, Subscriber};
 use tracing_subscriber::layer::{Context, Layer};

@@ -6,8 +6,8 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
+use numax_api_types::KeyQuery;
 use numax_chaos::cluster::{Cluster, NodeProgram};
-use numax_introspect::KeyQuery;
 use numax_relay::Links;
 use serde_json::{Value, json};
 use tempfile::TempDir;

@@ -1,9 +1,9 @@
 //! The buttons of the Jobs view. Each applies to the whole cluster.
 
 use maud::{Markup, html};
-use numax_introspect::format::counted;
-use numax_introspect::views::Severity;
-use numax_introspect::{JobAction, JobSelection, JobState, Problem, RuntimeControl};
+use numax_api_types::format::counted;
+use numax_api_types::views::Severity;
+use numax_api_types::{JobAction, JobSelection, JobState, Problem, RuntimeControl};
 use serde::Deserialize;
 
 use crate::location::Params;

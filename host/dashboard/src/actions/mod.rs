@@ -3,8 +3,8 @@
 pub(crate) mod jobs;
 
 use maud::{Markup, html};
-use numax_introspect::views::Severity;
-use numax_introspect::{Problem, RuntimeControl};
+use numax_api_types::views::Severity;
+use numax_api_types::{Problem, RuntimeControl};
 use serde::Deserialize;
 
 use crate::location::Params;

@@ -1,10 +1,10 @@
 //! The topology, this node, and the table of members.
 
 use maud::{Markup, html};
-use numax_introspect::NodeFacts;
-use numax_introspect::format::{latency, rate, size};
-use numax_introspect::text::short_hash;
-use numax_introspect::views::{ClusterFacts, ClusterNode};
+use numax_api_types::NodeFacts;
+use numax_api_types::format::{latency, rate, size};
+use numax_api_types::text::short_hash;
+use numax_api_types::views::{ClusterFacts, ClusterNode};
 
 use super::versions;
 use crate::actions::Action;

@@ -1,8 +1,8 @@
 //! Rows that differ between nodes, and each node's lag and version vector.
 
 use maud::{Markup, html};
-use numax_introspect::format::count;
-use numax_introspect::views::{ClusterFacts, ClusterNode, Convergence, Finding, Severity};
+use numax_api_types::format::count;
+use numax_api_types::views::{ClusterFacts, ClusterNode, Convergence, Finding, Severity};
 
 use crate::location::{Params, View};
 use crate::widgets::{class_of, empty, or_dash, prose, stable_id, state, text};

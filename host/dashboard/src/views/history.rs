@@ -1,9 +1,9 @@
 //! The changes of a value. Finding them reads the log, so the page requests them once and updates skip them.
 
 use maud::{Markup, html};
-use numax_introspect::format::clock;
-use numax_introspect::views::Severity;
-use numax_introspect::{HistoryQuery, KeyChange, Problem, RuntimeIntrospection};
+use numax_api_types::format::clock;
+use numax_api_types::views::Severity;
+use numax_api_types::{HistoryQuery, KeyChange, Problem, RuntimeIntrospection};
 
 use crate::location::{Params, View};
 use crate::widgets::{alert, command, stable_id, text};

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use maud::{Markup, html};
-use numax_introspect::format::{clip_middle, count, counted, now_ms};
-use numax_introspect::views::Severity;
-use numax_introspect::{JobDetail, JobFacts, JobPage, JobQuery, JobState, QueueFacts, RuntimeIntrospection};
+use numax_api_types::format::{clip_middle, count, counted, now_ms};
+use numax_api_types::views::Severity;
+use numax_api_types::{JobDetail, JobFacts, JobPage, JobQuery, JobState, QueueFacts, RuntimeIntrospection};
 
 use crate::actions::jobs::JobButton;
 use crate::location::{Params, View};

@@ -1,8 +1,8 @@
 //! The names that are locked in the cluster, oldest first.
 
 use maud::{Markup, html};
-use numax_introspect::format::{ago, counted};
-use numax_introspect::{LockFacts, LockKind, Problem, RuntimeIntrospection};
+use numax_api_types::format::{ago, counted};
+use numax_api_types::{LockFacts, LockKind, Problem, RuntimeIntrospection};
 
 use crate::location::{Params, View};
 use crate::widgets::{empty, key_cell, prose, stable_id, state, text};

@@ -13,8 +13,8 @@ mod values;
 mod versions;
 
 use maud::{Markup, html};
-use numax_introspect::views::FAMILIES;
-use numax_introspect::{Problem, RuntimeIntrospection};
+use numax_api_types::views::FAMILIES;
+use numax_api_types::{Problem, RuntimeIntrospection};
 
 use crate::location::{Params, View};
 use crate::widgets::text;

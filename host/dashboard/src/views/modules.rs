@@ -3,10 +3,10 @@
 use std::cmp::Reverse;
 
 use maud::{Markup, html};
-use numax_introspect::format::{ago, clock, count, percent, rate, size};
-use numax_introspect::text::short_hash;
-use numax_introspect::views::{ClusterFacts, Severity};
-use numax_introspect::{Level, LogRecord, ModuleFacts, RuntimeIntrospection};
+use numax_api_types::format::{ago, clock, count, percent, rate, size};
+use numax_api_types::text::short_hash;
+use numax_api_types::views::{ClusterFacts, Severity};
+use numax_api_types::{Level, LogRecord, ModuleFacts, RuntimeIntrospection};
 
 use super::versions;
 use crate::actions::Action;

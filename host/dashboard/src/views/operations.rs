@@ -1,9 +1,9 @@
 //! Operations as this node applies them, newest first.
 
 use maud::{Markup, html};
-use numax_introspect::format::clock;
-use numax_introspect::views::{Operation, OperationQuery};
-use numax_introspect::{Problem, RuntimeIntrospection};
+use numax_api_types::format::clock;
+use numax_api_types::views::{Operation, OperationQuery};
+use numax_api_types::{Problem, RuntimeIntrospection};
 
 use crate::location::{Params, View};
 use crate::widgets::{command, empty, key_cell, stable_id, text};

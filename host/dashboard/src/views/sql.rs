@@ -1,9 +1,9 @@
 //! The modules' SQL tables, the query box, and the result of a query.
 
 use maud::{Markup, html};
-use numax_introspect::format::{count, size};
-use numax_introspect::views::Severity;
-use numax_introspect::{ModuleFacts, Problem, RuntimeIntrospection, SqlQuery, SqlResult, TablesFacts};
+use numax_api_types::format::{count, size};
+use numax_api_types::views::Severity;
+use numax_api_types::{ModuleFacts, Problem, RuntimeIntrospection, SqlQuery, SqlResult, TablesFacts};
 use serde::Deserialize;
 
 use crate::location::Params;

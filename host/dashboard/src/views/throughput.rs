@@ -1,8 +1,8 @@
 //! Charts of this node's throughput, errors and latency.
 
 use maud::{Markup, html};
-use numax_introspect::RuntimeIntrospection;
-use numax_introspect::views::{Percentiles, SAMPLE_SECONDS, Sample};
+use numax_api_types::RuntimeIntrospection;
+use numax_api_types::views::{Percentiles, SAMPLE_SECONDS, Sample};
 
 use crate::chart::{Series, Timeline, Unit};
 use crate::location::{Params, View};

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use maud::{Markup, html};
-use numax_introspect::format::counted;
-use numax_introspect::views::{SummaryPage, SummaryQuery, ValueDetail};
-use numax_introspect::{Problem, RuntimeIntrospection};
+use numax_api_types::format::counted;
+use numax_api_types::views::{SummaryPage, SummaryQuery, ValueDetail};
+use numax_api_types::{Problem, RuntimeIntrospection};
 
 use super::history;
 use crate::location::{Params, View};

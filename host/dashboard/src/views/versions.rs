@@ -1,7 +1,7 @@
 //! The table of which version of a module runs on which nodes.
 
 use maud::{Markup, html};
-use numax_introspect::views::ClusterFacts;
+use numax_api_types::views::ClusterFacts;
 
 use crate::widgets::{or_dash, prose, state, text};
 
@@ -36,7 +36,7 @@ pub(super) fn table<'a>(cluster: &ClusterFacts, modules: impl IntoIterator<Item 
 
 #[cfg(test)]
 mod tests {
-    use numax_introspect::views::{ClusterNode, ModuleVersion};
+    use numax_api_types::views::{ClusterNode, ModuleVersion};
 
     use super::*;
 

@@ -87,7 +87,7 @@ impl fmt::Display for Line {
             Some(Verdict::Used) => write!(f, "\n    used"),
             Some(verdict) => write!(f, "\n    skipped: {}", verdict.words().1),
             None => {
-                write!(f, "\n    {}", numax_introspect::format::counted(self.batches, "batch", "batches"))?;
+                write!(f, "\n    {}", numax_api_types::format::counted(self.batches, "batch", "batches"))?;
                 self.cluster.iter().try_for_each(|name| write!(f, ", cluster {}", name.escape_debug()))?;
                 self.restored_ms.iter().try_for_each(|ms| write!(f, ", restored on {}", time(*ms)))
             }

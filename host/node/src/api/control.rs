@@ -1,14 +1,14 @@
 //! The node's implementation of [`RuntimeControl`].
 
 use bytes::Bytes;
-use numax_config::{ModuleConfig, entry_warning};
-use numax_introspect::problem::{blocking, unavailable};
-use numax_introspect::{
+use numax_api_types::problem::{blocking, unavailable};
+use numax_api_types::{
     Activation, Command, CommandInput, FoundNode, ImportOptions, Imported, JobAction, JobSelection,
     JobsChanged, KeyWrite, LockKind, LockList, ModuleFacts, Problem, QueueFacts, QueueList, ReleaseControl,
     ReleaseQuery, Released, RetireRequest, RetiredNode, RuntimeControl, SnapshotFacts, Upload, UploadMode,
     Uploaded,
 };
+use numax_config::{ModuleConfig, entry_warning};
 use numax_net::PeerAddr;
 use numax_runtime::Module;
 use numax_snapshots::{Location, quiet};
@@ -209,8 +209,8 @@ impl RuntimeControl for Modules {
 
     async fn undo(
         &self,
-        request: numax_introspect::UndoRequest,
-    ) -> Result<tokio::sync::mpsc::Receiver<numax_introspect::UndoEvent>, Problem> {
+        request: numax_api_types::UndoRequest,
+    ) -> Result<tokio::sync::mpsc::Receiver<numax_api_types::UndoEvent>, Problem> {
         crate::api::undo::start(self.node(), writable(self).await?, request).await
     }
 

@@ -1,8 +1,8 @@
 //! The node's side of `copies`: its status, and writes through the management API.
 
+use numax_api_types::problem::unavailable;
+use numax_api_types::{Problem, Trouble};
 use numax_crdt::CopyCount;
-use numax_introspect::problem::unavailable;
-use numax_introspect::{Problem, Trouble};
 use numax_policy::Policy;
 use numax_replica::Replica;
 use numax_runtime::Backend;

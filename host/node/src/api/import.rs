@@ -1,8 +1,8 @@
 //! Imports into a running node, which waits for copies and puts claims to the vote.
 
 use bytes::Bytes;
-use numax_introspect::problem::unavailable;
-use numax_introspect::{ImportOptions, Imported, Problem};
+use numax_api_types::problem::unavailable;
+use numax_api_types::{ImportOptions, Imported, Problem};
 use numax_replica::Replica;
 use numax_store_tools::import::{Import, vote};
 

@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use numax_inspector::Report;
-use numax_introspect::format::now_ms;
-use numax_introspect::problem::unavailable;
-use numax_introspect::views::{
+use numax_api_types::format::now_ms;
+use numax_api_types::problem::unavailable;
+use numax_api_types::views::{
     ClusterFacts, Comparison, Convergence, OperationPage, OperationQuery, Overview, Sample, SummaryPage,
     SummaryQuery, ValueDetail,
 };
-use numax_introspect::{
+use numax_api_types::{
     CheckResults, ChecksQuery, ClaimPage, ClaimQuery, JobDetail, JobPage, JobQuery, KeyPage, KeyQuery,
     ListedSnapshot, LockList, LogRecord, MemberFacts, ModuleFacts, NodeFacts, Problem, QueueList,
     RuntimeIntrospection, SettingFacts, SnapshotFacts, SqlQuery, SqlResult, TelemetryReport, ValueFacts,
@@ -19,6 +18,7 @@ use numax_introspect::{
 };
 use numax_net::NetHandle;
 use numax_net::ca::days_left;
+use numax_peer_reports::Report;
 use numax_runtime::PeerState;
 use numax_snapshots::{Found, Snapshot, quiet};
 use numax_store_tools::DatastoreError;
@@ -98,7 +98,7 @@ impl RuntimeIntrospection for Modules {
         facts
     }
 
-    fn meters(&self) -> numax_introspect::meters::Meters {
+    fn meters(&self) -> numax_api_types::meters::Meters {
         crate::api::meters::collect(self)
     }
 
@@ -148,8 +148,8 @@ impl RuntimeIntrospection for Modules {
 
     async fn key_history(
         &self,
-        query: numax_introspect::HistoryQuery,
-    ) -> Result<numax_introspect::KeyHistory, Problem> {
+        query: numax_api_types::HistoryQuery,
+    ) -> Result<numax_api_types::KeyHistory, Problem> {
         self.node().past().changes(query).await
     }
 

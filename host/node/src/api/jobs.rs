@@ -1,8 +1,8 @@
 //! Retries, cancels and pauses jobs on behalf of an operator. The changes are ordinary writes, so any node can make them.
 
-use numax_introspect::format::counted;
-use numax_introspect::problem::unavailable;
-use numax_introspect::{
+use numax_api_types::format::counted;
+use numax_api_types::problem::unavailable;
+use numax_api_types::{
     JobAction, JobSelection, JobState, JobsChanged, Problem, QueueFacts, QueueList, QueueState,
 };
 use numax_jobs::{JobId, JobName, State, Stored};

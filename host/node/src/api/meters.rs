@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use numax_crdt::Kind;
-use numax_introspect::format::now_ms;
-use numax_introspect::meters::{
+use numax_api_types::format::now_ms;
+use numax_api_types::meters::{
     ClusterMeters, FamilyMeters, LockMeters, Meters, ModuleMeters, ProcessMeters, SnapshotMeters, StoreMeters,
 };
+use numax_crdt::Kind;
 use numax_metrics::Histogram;
 use numax_runtime::{LockMetrics, Module};
 

@@ -1,4 +1,4 @@
-//! Answers operators: the traits of [`numax_introspect`], implemented for [`Modules`](crate::Modules).
+//! Answers operators: the traits of [`numax_api_types`], implemented for [`Modules`](crate::Modules).
 
 pub(crate) mod control;
 pub(crate) mod copies;

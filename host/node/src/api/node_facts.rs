@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use numax_introspect::format::now_ms;
-use numax_introspect::{Build, NodeFacts, NodeState, Trouble};
+use numax_api_types::format::now_ms;
+use numax_api_types::{Build, NodeFacts, NodeState, Trouble};
 use numax_replica::Replica;
 use numax_supervisor::{Status, needs_voters};
 

@@ -1,9 +1,9 @@
 //! Releases a claim on behalf of an operator.
 
+use numax_api_types::format::printable;
+use numax_api_types::problem::unavailable;
+use numax_api_types::{Problem, ReleaseQuery, Released};
 use numax_claims::rows;
-use numax_introspect::format::printable;
-use numax_introspect::problem::unavailable;
-use numax_introspect::{Problem, ReleaseQuery, Released};
 use numax_replica::Replica;
 use numax_store_tools::store::key;
 use numax_text::escape::unescape;

@@ -1,8 +1,8 @@
 //! Releases a cluster lock on behalf of an operator.
 
-use numax_introspect::format::printable;
-use numax_introspect::problem::unavailable;
-use numax_introspect::{LockKind, LockList, Problem};
+use numax_api_types::format::printable;
+use numax_api_types::problem::unavailable;
+use numax_api_types::{LockKind, LockList, Problem};
 use numax_locks::HolderState;
 use numax_replica::Replica;
 use numax_text::escape::{escape, unescape};

@@ -1,21 +1,21 @@
 //! `numax retire`, on the node that receives the request.
 //!
-//! A running node retires itself, after [handing over](numax_inspector) its writes. This node applies the retirement on
+//! A running node retires itself, after [handing over](numax_peer_reports) its writes. This node applies the retirement on
 //! behalf of another only if that node is revoked already, or is not a live member and does not respond.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use numax_crdt::NodeId;
-use numax_inspector::{Inspector, KnownNodes, Sighting, sightings};
-use numax_introspect::format::now_ms;
-use numax_introspect::problem::{blocking, unavailable};
-use numax_introspect::{
+use numax_api_types::format::now_ms;
+use numax_api_types::problem::{blocking, unavailable};
+use numax_api_types::{
     AuthorityKind, FoundNode, KnownNode, Problem, RetireOutcome, RetireRequest, RetiredNode,
 };
+use numax_crdt::NodeId;
 use numax_locks_driver::VoteLoss;
 use numax_net::NetHandle;
+use numax_peer_reports::{Inspector, KnownNodes, Sighting, sightings};
 use numax_runtime::{Backend, PeerState};
 use tokio::sync::MutexGuard;
 use tokio::time::{sleep, timeout};

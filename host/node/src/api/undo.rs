@@ -5,11 +5,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use numax_api_types::format::{count, size};
+use numax_api_types::problem::unavailable;
+use numax_api_types::{Problem, UndoEntry, UndoEvent, UndoRequest, UndoSummary};
 use numax_crdt::names::time;
 use numax_history::{HistoryError, Past, Progress, Scope, parse_zoned_time};
-use numax_introspect::format::{count, size};
-use numax_introspect::problem::unavailable;
-use numax_introspect::{Problem, UndoEntry, UndoEvent, UndoRequest, UndoSummary};
 use numax_replica::Replica;
 use numax_text::escape::escape;
 use numax_undo::{Claim, Host, Options, Prefixes, Undo, UndoError};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use numax_blobs::{Leftover, find_leftovers};
-use numax_inspector::{Inspector, nodes_known_to};
+use numax_peer_reports::{Inspector, nodes_known_to};
 use numax_replica::Replica;
 use tokio::task::AbortHandle;
 use tokio::time::sleep;

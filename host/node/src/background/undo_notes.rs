@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+use numax_api_types::problem::blocking;
 use numax_history::HistoryError;
-use numax_inspector::nodes_known_to;
-use numax_introspect::problem::blocking;
+use numax_peer_reports::nodes_known_to;
 use numax_replica::Replica;
 use numax_undo::{KeptNotes, clean_up_notes};
 use tokio::time::sleep;

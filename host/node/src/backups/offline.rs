@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use bytes::Bytes;
-use numax_introspect::problem::unavailable;
-use numax_introspect::{ImportOptions, Imported, Problem};
+use numax_api_types::problem::unavailable;
+use numax_api_types::{ImportOptions, Imported, Problem};
 use numax_replica::{CoreConfig, Meta, OpenError, Replica, ReplicaConfig, engine_of};
 use numax_store::FsDisk;
 use numax_store_tools::import::{OpenFiles, import_offline};

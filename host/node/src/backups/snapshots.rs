@@ -3,9 +3,9 @@
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use numax_api_types::Trouble;
+use numax_api_types::format::ago;
 use numax_config::NodeConfig;
-use numax_introspect::Trouble;
-use numax_introspect::format::ago;
 use numax_replica::at_rest::now_ms;
 use numax_snapshots::{
     CreateOptions, Found, Inventory, Manifest, Repository, Snapshot, SnapshotError, quiet,

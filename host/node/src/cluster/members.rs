@@ -6,8 +6,8 @@ use std::time::Instant;
 
 use numax_cluster::LinkId;
 use numax_crdt::NodeId;
-use numax_inspector::KnownNodes;
 use numax_net::NetHandle;
+use numax_peer_reports::KnownNodes;
 use numax_runtime::{Bus, PeerState, PeerView};
 use numax_swim::{Message, State, Swim};
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
 
+use numax_api_types::meters::{ClusterMeters, PeerMeters};
 use numax_cluster::{Cluster, Report};
 use numax_crdt::NodeId;
-use numax_introspect::meters::{ClusterMeters, PeerMeters};
 use numax_net::NetHandle;
 use numax_wire::WireError;
 use tokio::sync::watch;

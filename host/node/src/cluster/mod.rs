@@ -18,13 +18,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
+use numax_api_types::meters::ClusterMeters;
 use numax_cluster::{Cluster, Config, Identity};
 use numax_config::{Durability, NodeConfig};
 use numax_crdt::NodeId;
-use numax_inspector::{Inspector, KnownNodes, Sources, Throughput};
-use numax_introspect::meters::ClusterMeters;
 use numax_locks_driver::{ClaimService, Network};
 use numax_net::{NetHandle, OwnRevocation};
+use numax_peer_reports::{Inspector, KnownNodes, Sources, Throughput};
 use numax_replica::Replica;
 use numax_runtime::Bus;
 use parking_lot::Mutex;

@@ -1,9 +1,9 @@
 //! What a datastore records about its cluster, so that its node never runs as if it were alone. All functions block.
 
 use numax_config::NodeConfig;
-use numax_inspector::KnownNodes;
 use numax_net::identity::{FOLDER, KEY_FILE};
 use numax_net::{Credentials, NodeKey, PeerAddr, join};
+use numax_peer_reports::KnownNodes;
 
 use super::added_peers::AddedPeers;
 use crate::NodeError;

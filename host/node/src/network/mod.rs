@@ -6,8 +6,8 @@ pub(crate) mod membership;
 
 use std::time::SystemTime;
 
+use numax_api_types::Trouble;
 use numax_config::{CongestionControl, NodeConfig, Transport};
-use numax_introspect::Trouble;
 use numax_net::ca::days_left;
 use numax_net::{ClusterName, Net, NetConfig, NetEvents, NetHandle, PeerAddr, Protocol, Troubles};
 use numax_tasks::spawn_blocking;

@@ -2,12 +2,12 @@
 
 use std::collections::VecDeque;
 
+use numax_api_types::format::clip;
+use numax_api_types::problem::unavailable;
+use numax_api_types::{HistoryQuery, KeyChange, KeyHistory, Problem};
 use numax_crdt::names;
 use numax_history::{Change, ChangeFilter, parse_time, quiet};
-use numax_inspector::Names;
-use numax_introspect::format::clip;
-use numax_introspect::problem::unavailable;
-use numax_introspect::{HistoryQuery, KeyChange, KeyHistory, Problem};
+use numax_peer_reports::Names;
 use numax_store_tools::store;
 use numax_store_tools::value::Value;
 use numax_text::escape::escape;

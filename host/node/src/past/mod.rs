@@ -7,9 +7,9 @@ mod reads;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use numax_api_types::Problem;
+use numax_api_types::problem::unavailable;
 use numax_history::{Base, CheckpointTime, HistoryError, NodeSnapshots, Source, Timeline};
-use numax_introspect::Problem;
-use numax_introspect::problem::unavailable;
 use numax_replica::Replica;
 use tokio::sync::Semaphore;
 

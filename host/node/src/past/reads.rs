@@ -1,10 +1,10 @@
 //! Keys and values at a time.
 
 use bytes::Bytes;
+use numax_api_types::problem::unavailable;
+use numax_api_types::{KeyPage, KeyQuery, Problem, ValueFacts, ValueQuery};
 use numax_crdt::names::time;
 use numax_history::{Scope, Time, parse_time, quiet};
-use numax_introspect::problem::unavailable;
-use numax_introspect::{KeyPage, KeyQuery, Problem, ValueFacts, ValueQuery};
 use numax_store_tools::{DatastoreError, look, store};
 use numax_text::escape::unescape;
 

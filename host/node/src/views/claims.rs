@@ -1,11 +1,11 @@
 //! Lists claims for an operator, and describes the voters.
 
+use numax_api_types::problem::unavailable;
+use numax_api_types::{ClaimFacts, ClaimPage, ClaimQuery, Problem, Trouble, VoterFacts};
 use numax_claims::{Entry, Status, VoterState, rows};
 use numax_crdt::family::entries;
 use numax_crdt::{Kind, Range};
-use numax_inspector::Names;
-use numax_introspect::problem::unavailable;
-use numax_introspect::{ClaimFacts, ClaimPage, ClaimQuery, Problem, Trouble, VoterFacts};
+use numax_peer_reports::Names;
 use numax_replica::Replica;
 use numax_store_tools::store::key;
 use numax_text::escape::{escape, unescape};

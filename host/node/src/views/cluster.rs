@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use numax_inspector::Report;
-use numax_introspect::MemberFacts;
-use numax_introspect::views::{ClusterFacts, ClusterNode, LinkFacts};
+use numax_api_types::MemberFacts;
+use numax_api_types::views::{ClusterFacts, ClusterNode, LinkFacts};
+use numax_peer_reports::Report;
 
 /// `members` includes this node. `reports` are by node id.
 pub(crate) fn describe(

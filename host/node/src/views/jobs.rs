@@ -1,13 +1,13 @@
 //! Lists queues and jobs for an operator. The scheduler's index gives the counts and the ids, and the rows give the rest.
 
-use numax_inspector::Names;
-use numax_introspect::format::printable;
-use numax_introspect::problem::{blocking, unavailable};
-use numax_introspect::{
+use numax_api_types::format::printable;
+use numax_api_types::problem::{blocking, unavailable};
+use numax_api_types::{
     AttemptCounts, JobDetail, JobFacts, JobPage, JobQuery, JobState, Problem, QueueFacts, QueueList,
     QueueState,
 };
 use numax_jobs::{Counters, JobId, JobName, QueueName, QueueStatus, State, Stored};
+use numax_peer_reports::Names;
 use numax_replica::{Draft, DraftError, Replica, WriterId};
 use numax_text::escape::escape;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use numax_introspect::format::{ago, clip, count};
-use numax_introspect::{LockFacts, LockKind, LockState, Trouble};
+use numax_api_types::format::{ago, clip, count};
+use numax_api_types::{LockFacts, LockKind, LockState, Trouble};
 use numax_locks::HolderState;
 use numax_locks_driver::{HeldLock, LockStatus};
 use numax_policy::Capability;

@@ -1,9 +1,9 @@
 //! The problems that `numax status` shows about a node's cluster and its members.
 
+use numax_api_types::Trouble;
+use numax_api_types::format::counted;
 use numax_crdt::NodeId;
-use numax_inspector::{Inspector, advice_for_down, is_down};
-use numax_introspect::Trouble;
-use numax_introspect::format::counted;
+use numax_peer_reports::{Inspector, advice_for_down, is_down};
 use numax_runtime::{PeerState, PeerView};
 
 /// Members beyond this number are only counted, so that they do not bury the other problems.

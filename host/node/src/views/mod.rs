@@ -10,9 +10,9 @@ pub(crate) mod sql;
 pub(crate) mod status;
 pub(crate) mod values;
 
+use numax_api_types::Problem;
+use numax_api_types::views::FAMILIES;
 use numax_crdt::Kind;
-use numax_introspect::Problem;
-use numax_introspect::views::FAMILIES;
 
 /// The family with this name; `None` for an empty name.
 fn family(name: &str) -> Result<Option<Kind>, Problem> {

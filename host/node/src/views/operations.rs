@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use numax_api_types::Problem;
+use numax_api_types::format::split_end;
+use numax_api_types::views::{Operation, OperationPage, OperationQuery};
 use numax_crdt::{Batch, Kind, NodeId, OpKind, RowName};
-use numax_inspector::Names;
-use numax_introspect::Problem;
-use numax_introspect::format::split_end;
-use numax_introspect::views::{Operation, OperationPage, OperationQuery};
+use numax_peer_reports::Names;
 use numax_replica::{Applied, Change, Replica};
 use numax_store_tools::extended::readable;
 use numax_store_tools::summary::{content, preview};

@@ -2,8 +2,8 @@
 
 use std::time::Instant;
 
-use numax_introspect::format::printable;
-use numax_introspect::{CheckOutcome, CheckResult, CheckResults, ChecksQuery, Problem, SqlQuery, SqlResult};
+use numax_api_types::format::printable;
+use numax_api_types::{CheckOutcome, CheckResult, CheckResults, ChecksQuery, Problem, SqlQuery, SqlResult};
 use numax_policy::Check;
 use numax_runtime::{Module, QueryError, SqlValue};
 use numax_supervisor::Supervisor;

@@ -1,8 +1,8 @@
 //! The problems that `numax status` shows about the node as a whole.
 
+use numax_api_types::Trouble;
+use numax_api_types::views::{ClusterFacts, MAX_CLOCK_SKEW_MS, skew};
 use numax_config::NodeConfig;
-use numax_introspect::Trouble;
-use numax_introspect::views::{ClusterFacts, MAX_CLOCK_SKEW_MS, skew};
 use numax_replica::Replica;
 
 /// Reports a clock that was set back, which comparing clocks cannot find.

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use numax_api_types::Problem;
+use numax_api_types::problem::unavailable;
+use numax_api_types::views::{RowSummary, SummaryPage, SummaryQuery, ValueDetail, ValueSummary};
 use numax_crdt::{BatchHeader, Dot, Kind, Read, Told};
-use numax_inspector::Names;
-use numax_introspect::Problem;
-use numax_introspect::problem::unavailable;
-use numax_introspect::views::{RowSummary, SummaryPage, SummaryQuery, ValueDetail, ValueSummary};
+use numax_peer_reports::Names;
 use numax_replica::Replica;
 use numax_store_tools::summary::{self, PAGE, Summary};
 use parking_lot::Mutex;

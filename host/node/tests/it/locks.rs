@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use numax_api_types::{RetireOutcome, RetireRequest, RuntimeControl};
 use numax_claims::LINEAGE_FILE;
 use numax_crdt::{Dot, Key, Kind, Range};
 use numax_harness::nonblocking::{retry, until};
-use numax_introspect::{RetireOutcome, RetireRequest, RuntimeControl};
 use numax_net::ca::Authority;
 use numax_node::{HolderState, Modules, Node};
 use numax_replica::Draft;

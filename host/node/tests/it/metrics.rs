@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use numax_introspect::prometheus;
+use numax_api_types::prometheus;
 use numax_node::Modules;
 
 use crate::world::{Running, World};

@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use numax_api_types::RuntimeIntrospection;
 use numax_harness::nonblocking::request;
-use numax_introspect::RuntimeIntrospection;
 use numax_node::config::ModuleConfig;
 use numax_node::{ModuleError, Modules, State};
 use numax_replica::Draft;

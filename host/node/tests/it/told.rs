@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
+use numax_api_types::RuntimeIntrospection;
 use numax_crdt::{Key, NodeId};
-use numax_introspect::RuntimeIntrospection;
 use numax_net::ca::{self, IssueOptions};
 use numax_node::Modules;
 use numax_replica::{Draft, Given, Replica, ReplicaConfig};

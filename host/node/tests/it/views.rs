@@ -3,11 +3,11 @@
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
+use numax_api_types::views::{Cause, FAMILIES, OperationQuery, SummaryQuery};
+use numax_api_types::{RuntimeIntrospection, format::now_ms, prometheus};
 use numax_crdt::{Batch, Hlc, Kind, NodeId, Op, Origin, Put, RowName};
 use numax_fixture::key;
 use numax_harness::nonblocking::eventually;
-use numax_introspect::views::{Cause, FAMILIES, OperationQuery, SummaryQuery};
-use numax_introspect::{RuntimeIntrospection, format::now_ms, prometheus};
 use numax_node::Modules;
 use numax_replica::{Draft, Place};
 

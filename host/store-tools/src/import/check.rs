@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use numax_api_types::{KeyWrite, LineOutcome, Problem};
 use numax_crdt::Key;
-use numax_introspect::{KeyWrite, LineOutcome, Problem};
 use numax_replica::{Draft, DraftError, Replica};
 use numax_yjs::Update;
 

@@ -1,9 +1,9 @@
 //! Imports claims. They are never written directly: each goes through the vote, and those that lose are listed.
 
 use futures_util::future::join_all;
+use numax_api_types::{Imported, LineOutcome, LinePreview};
 use numax_claims::rows;
 use numax_crdt::Key;
-use numax_introspect::{Imported, LineOutcome, LinePreview};
 use numax_replica::{Draft, DraftError, Replica};
 use numax_text::escape::escape;
 

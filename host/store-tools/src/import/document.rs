@@ -1,6 +1,6 @@
 //! Decides how a Yjs update of an import is combined with the stored document.
 
-use numax_introspect::LineOutcome;
+use numax_api_types::LineOutcome;
 use numax_yjs::{Error, RichDocument, Update};
 
 /// Bytes that reading a document may take, as in an export.

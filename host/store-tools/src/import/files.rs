@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use numax_api_types::Problem;
 use numax_blobs::{Manifest, Upload};
 use numax_crdt::Key;
-use numax_introspect::Problem;
 use numax_text::escape::escape;
 use parking_lot::Mutex;
 

@@ -1,6 +1,6 @@
 //! Splits the text of an import into writes, and says why a line is not one.
 
-use numax_introspect::{KeyWrite, Problem};
+use numax_api_types::{KeyWrite, Problem};
 use numax_text::NotText;
 
 /// A line that is not blank.

@@ -15,7 +15,7 @@ mod parse;
 mod run;
 mod writer;
 
-use numax_introspect::{KeyWrite, Problem};
+use numax_api_types::{KeyWrite, Problem};
 use numax_replica::Replica;
 use parking_lot::Mutex;
 

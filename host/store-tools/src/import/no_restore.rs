@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
+use numax_api_types::Problem;
+use numax_api_types::problem::unavailable;
 use numax_crdt::{Key, Kind, Range};
-use numax_introspect::Problem;
-use numax_introspect::problem::unavailable;
 use numax_replica::Replica;
 
 use super::parse::{NewValue, Target};

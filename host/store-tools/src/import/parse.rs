@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
+use numax_api_types::KeyWrite;
 use numax_crdt::family::lists::Element;
 use numax_crdt::limits::{MAX_FIELD, MAX_VALUE, RESERVED_PREFIX};
 use numax_crdt::{Key, Kind, Position};
 use numax_expiry::Entry;
-use numax_introspect::KeyWrite;
 use serde_json::Value;
 
 use super::document::Document;

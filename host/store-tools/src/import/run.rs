@@ -1,8 +1,8 @@
 //! Imports JSON lines: checks all of them, and then writes them or says what they would do.
 
 use bytes::Bytes;
-use numax_introspect::problem::unavailable;
-use numax_introspect::{ImportOptions, Imported, KeyWrite, LineOutcome, LinePreview, Problem};
+use numax_api_types::problem::unavailable;
+use numax_api_types::{ImportOptions, Imported, KeyWrite, LineOutcome, LinePreview, Problem};
 use numax_replica::Replica;
 use numax_text::escape::escape;
 

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use numax_api_types::Problem;
+use numax_api_types::problem::unavailable;
 use numax_blobs::Upload as FileUpload;
 use numax_crdt::family::lists::Element;
 use numax_crdt::text::Splice;
 use numax_crdt::{Key, Position, Range};
-use numax_introspect::Problem;
-use numax_introspect::problem::unavailable;
 use numax_replica::{CommitError, Draft, DraftError, Mark, Page, Replica, WriterId};
 use numax_yjs::Upload;
 use serde_json::json;

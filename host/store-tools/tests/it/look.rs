@@ -2,9 +2,9 @@
 
 use std::fs;
 
+use numax_api_types::{KeyFacts, KeyQuery};
 use numax_crdt::names::OriginPattern;
 use numax_crdt::{Kind, NodeId};
-use numax_introspect::{KeyFacts, KeyQuery};
 use numax_replica::Engine;
 use numax_store_tools::{
     DatastoreError,

@@ -1,8 +1,8 @@
 //! The pages of values that the dashboard shows.
 
+use numax_api_types::views::SummaryQuery;
 use numax_crdt::Key;
 use numax_crdt::limits::MAX_KEY;
-use numax_introspect::views::SummaryQuery;
 use numax_replica::{Draft, Engine};
 use numax_store_tools::summary::{PAGE, values};
 

@@ -6,9 +6,9 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
+use numax_api_types::problem::{blocking, unavailable};
+use numax_api_types::{Activation, CommandInput, Problem, Upload, UploadMode, Uploaded};
 use numax_config::ModuleConfig;
-use numax_introspect::problem::{blocking, unavailable};
-use numax_introspect::{Activation, CommandInput, Problem, Upload, UploadMode, Uploaded};
 use numax_policy::Diff;
 use numax_runtime::Module;
 

@@ -2,8 +2,8 @@
 
 use std::io;
 
-use numax_introspect::Problem;
-use numax_introspect::problem::{blocking, unavailable};
+use numax_api_types::Problem;
+use numax_api_types::problem::{blocking, unavailable};
 
 use super::store::{ModuleStore, Version};
 use crate::modules::{State, Status, Supervisor};

@@ -14,8 +14,8 @@ use std::io::{self, Write};
 use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use bytes::Bytes;
+use numax_api_types::{Problem, ReleaseRef, Upload};
 use numax_config::ModuleConfig;
-use numax_introspect::{Problem, ReleaseRef, Upload};
 use numax_os::owner::create_private_dir;
 use numax_store::state_file;
 use serde::{Deserialize, Serialize};

@@ -1,6 +1,6 @@
 //! Checks an upload before anything is written to disk.
 
-use numax_introspect::{Problem, Upload};
+use numax_api_types::{Problem, Upload};
 use numax_policy::Policy;
 
 /// The name becomes part of file names, so it is short and portable.

@@ -1,7 +1,7 @@
 //! Refuses to deploy a module whose locks or claims would fail, because a node has no voters.
 
+use numax_api_types::Problem;
 use numax_crdt::Kind;
-use numax_introspect::Problem;
 use numax_policy::{Capability, Policy, Surface};
 use numax_runtime::Module;
 

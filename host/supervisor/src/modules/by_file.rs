@@ -3,7 +3,7 @@
 use std::ffi::OsStr;
 use std::path::Path;
 
-use numax_introspect::Problem;
+use numax_api_types::Problem;
 
 use super::Supervisor;
 

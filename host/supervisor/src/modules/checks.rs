@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use numax_introspect::{Check, Problem, Traffic};
+use numax_api_types::{Check, Problem, Traffic};
 use numax_runtime::Module;
 
 use super::{Status, Supervisor, problems};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
 
-use numax_introspect::{ModuleFacts, QuotaFacts, RebuildFacts, TablesFacts};
+use numax_api_types::{ModuleFacts, QuotaFacts, RebuildFacts, TablesFacts};
 use numax_policy::tables::Table;
 use numax_runtime::{Module, QuotaUse};
 

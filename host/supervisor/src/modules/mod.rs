@@ -28,8 +28,8 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
+use numax_api_types::ReleaseProgress;
 use numax_config::{ModuleConfig, NodeConfig};
-use numax_introspect::ReleaseProgress;
 use numax_runtime::{Module, ModuleOptions};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::mpsc::Sender;

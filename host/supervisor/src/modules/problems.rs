@@ -1,6 +1,6 @@
 //! Converts a module's errors to API problems.
 
-use numax_introspect::Problem;
+use numax_api_types::Problem;
 use numax_policy::PolicyError;
 use numax_runtime::{LoadError, RunError, StartError};
 

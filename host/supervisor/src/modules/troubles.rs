@@ -1,6 +1,6 @@
 //! The problems of modules that `numax status` shows.
 
-use numax_introspect::{QueueList, Trouble};
+use numax_api_types::{QueueList, Trouble};
 
 use super::{State, Status, Supervisor};
 

@@ -1,7 +1,7 @@
 //! Serves a client that lists or publishes releases.
 
-use numax_introspect::problem::unavailable;
-use numax_introspect::{Problem, Publication, ReleaseControl, ReleaseList, Uploaded};
+use numax_api_types::problem::unavailable;
+use numax_api_types::{Problem, Publication, ReleaseControl, ReleaseList, Uploaded};
 use numax_releases::{Files, Hash};
 
 use super::Releases;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use numax_introspect::problem::unavailable;
-use numax_introspect::{Problem, Upload};
+use numax_api_types::problem::unavailable;
+use numax_api_types::{Problem, Upload};
 use numax_releases::{Content, Files, Hash, Release};
 use numax_replica::Replica;
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use numax_introspect::{Problem, UploadMode};
+use numax_api_types::{Problem, UploadMode};
 use numax_releases::{Catalog, Files, Hash, Release};
 use numax_replica::{Moment, Replica};
 use tokio::sync::watch;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use numax_introspect::Trouble;
-use numax_introspect::views::PendingRelease;
+use numax_api_types::Trouble;
+use numax_api_types::views::PendingRelease;
 use numax_releases::Ignored;
 
 use super::Releases;

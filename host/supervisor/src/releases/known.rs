@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 
+use numax_api_types::problem::{blocking, unavailable};
+use numax_api_types::{Problem, ReleaseRef};
 use numax_crdt::NodeId;
-use numax_introspect::problem::{blocking, unavailable};
-use numax_introspect::{Problem, ReleaseRef};
 use numax_releases::{Catalog, Ignored, Ranking, Record, Release, Trust};
 use numax_replica::Replica;
 

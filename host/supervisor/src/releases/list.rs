@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use numax_api_types::{ModuleReleases, ReleaseFacts};
 use numax_crdt::NodeId;
-use numax_introspect::{ModuleReleases, ReleaseFacts};
 use numax_releases::{Action, Ignored, KEPT, Record, Release};
 
 use super::Releases;

@@ -21,8 +21,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use numax_introspect::ReleaseProgress;
-use numax_introspect::views::PendingRelease;
+use numax_api_types::ReleaseProgress;
+use numax_api_types::views::PendingRelease;
 use numax_releases::Ignored;
 use parking_lot::Mutex;
 

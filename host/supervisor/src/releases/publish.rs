@@ -3,8 +3,8 @@
 //! Everything happens in one request, so a client that dies leaves no staged state. Storing the record is the one step that decides.
 //! Before it, the release has taken no traffic and a restart forgets it. After it, every node switches, this one included.
 
-use numax_introspect::problem::unavailable;
-use numax_introspect::{Problem, Publication, UploadMode, Uploaded};
+use numax_api_types::problem::unavailable;
+use numax_api_types::{Problem, Publication, UploadMode, Uploaded};
 use numax_releases::{Action, Catalog, Record, Refusal, Release};
 
 use super::Releases;

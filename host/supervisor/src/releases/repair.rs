@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use numax_introspect::Problem;
-use numax_introspect::problem::unavailable;
+use numax_api_types::Problem;
+use numax_api_types::problem::unavailable;
 use numax_releases::{Catalog, Content, Files, Hash, Release};
 
 use super::Releases;

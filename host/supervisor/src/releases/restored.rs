@@ -2,9 +2,9 @@
 
 use std::fmt::{self, Display, Formatter};
 
+use numax_api_types::problem::unavailable;
+use numax_api_types::{Problem, ReleaseRef};
 use numax_config::NodeConfig;
-use numax_introspect::problem::unavailable;
-use numax_introspect::{Problem, ReleaseRef};
 use numax_releases::{Catalog, Hash, Ignored, Record, Trust};
 use numax_replica::Replica;
 use serde::Serialize;
@@ -127,7 +127,7 @@ impl RestoredRelease {
         ];
         match Vec::from_iter(conditions.into_iter().flatten()).join(", and ") {
             all if all.is_empty() => all,
-            all => format!(" if {}", numax_introspect::format::printable(&all)),
+            all => format!(" if {}", numax_api_types::format::printable(&all)),
         }
     }
 

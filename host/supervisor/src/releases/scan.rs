@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use numax_introspect::Problem;
+use numax_api_types::Problem;
 use numax_releases::Catalog;
 use numax_replica::Moment;
 use tokio::sync::watch;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use numax_introspect::views::PendingRelease;
-use numax_introspect::{NodeState, Problem, ReleaseProgress, ReleaseRef, Trouble};
+use numax_api_types::views::PendingRelease;
+use numax_api_types::{NodeState, Problem, ReleaseProgress, ReleaseRef, Trouble};
 use numax_releases::Release;
 
 use super::Releases;

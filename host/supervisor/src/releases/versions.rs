@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use numax_introspect::format::clip;
-use numax_introspect::views::{ModuleVersion, PendingRelease};
+use numax_api_types::format::clip;
+use numax_api_types::views::{ModuleVersion, PendingRelease};
 
 use super::Releases;
 use crate::modules::State;

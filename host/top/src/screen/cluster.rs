@@ -1,7 +1,7 @@
 //! The views Cluster and Convergence.
 
-use numax_introspect::format::{count, latency, rate, wrap};
-use numax_introspect::views::{ClusterFacts, ClusterNode, Convergence, Finding};
+use numax_api_types::format::{count, latency, rate, wrap};
+use numax_api_types::views::{ClusterFacts, ClusterNode, Convergence, Finding};
 use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Margin, Rect};
 use ratatui::style::Stylize;

@@ -6,8 +6,8 @@ mod throughput;
 mod values;
 mod widgets;
 
-use numax_introspect::format::{ago, clip, counted, now_ms, rate};
-use numax_introspect::views::Severity;
+use numax_api_types::format::{ago, clip, counted, now_ms, rate};
+use numax_api_types::views::Severity;
 use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Style, Stylize};

@@ -2,9 +2,9 @@
 
 use std::cmp::Reverse;
 
-use numax_introspect::format::{ago, clock, count, percent, rate, size};
-use numax_introspect::views::{ClusterFacts, Severity, VersionRow};
-use numax_introspect::{Level, LogRecord, ModuleFacts, QuotaFacts};
+use numax_api_types::format::{ago, clock, count, percent, rate, size};
+use numax_api_types::views::{ClusterFacts, Severity, VersionRow};
+use numax_api_types::{Level, LogRecord, ModuleFacts, QuotaFacts};
 use ratatui::style::Stylize;
 use ratatui::text::Line;
 

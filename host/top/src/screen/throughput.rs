@@ -1,7 +1,7 @@
 //! The view Throughput: six charts of up to an hour.
 
-use numax_introspect::format::{latency, percent, rate, span};
-use numax_introspect::views::{Percentiles, SAMPLE_SECONDS, Sample};
+use numax_api_types::format::{latency, percent, rate, span};
+use numax_api_types::views::{Percentiles, SAMPLE_SECONDS, Sample};
 use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::Color;

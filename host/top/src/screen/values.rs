@@ -1,7 +1,7 @@
 //! The views Values and Operations.
 
-use numax_introspect::format::{ago, clock};
-use numax_introspect::views::{Operation, OperationPage, SummaryPage, ValueDetail, ValueSummary};
+use numax_api_types::format::{ago, clock};
+use numax_api_types::views::{Operation, OperationPage, SummaryPage, ValueDetail, ValueSummary};
 use ratatui::style::Stylize;
 
 use super::widgets::{Detail, List, columns, field, optional, text};

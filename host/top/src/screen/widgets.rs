@@ -1,7 +1,7 @@
 //! The parts that all views are made of. They use the terminal's 16 colours, so they suit light and dark themes.
 
-use numax_introspect::format::{clip_middle, printable};
-use numax_introspect::views::Severity;
+use numax_api_types::format::{clip_middle, printable};
+use numax_api_types::views::Severity;
 use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Style, Stylize};

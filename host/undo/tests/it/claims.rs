@@ -1,8 +1,8 @@
 //! Claims return only through the vote. The command line's tests use real voters.
 
+use numax_api_types::UndoOutcome::{AlreadyRestored, ChangedAgain, NotRestored, Restored};
 use numax_claims::{Handover, rows};
 use numax_crdt::Kind;
-use numax_introspect::UndoOutcome::{AlreadyRestored, ChangedAgain, NotRestored, Restored};
 use numax_undo::{Claim, Options};
 
 use crate::node::{Node, Recorder, key, nodes, options, outcomes, sync};

@@ -1,7 +1,7 @@
 //! Counters are taken back once.
 
+use numax_api_types::UndoOutcome::{AlreadyRestored, ChangedAgain, NotRestored, Restored};
 use numax_crdt::{Kind, Range};
-use numax_introspect::UndoOutcome::{AlreadyRestored, ChangedAgain, NotRestored, Restored};
 use numax_undo::{KeptNotes, Options, clean_up_notes};
 
 use crate::node::{HOUR, Node, Period, RUNTIME, Recorder, key, nodes, options, outcomes, sync};

@@ -1,6 +1,6 @@
 //! Documents get their earlier content as a new edit.
 
-use numax_introspect::UndoOutcome::{AlreadyRestored, ChangedAgain, Restored};
+use numax_api_types::UndoOutcome::{AlreadyRestored, ChangedAgain, Restored};
 use yrs::{
     Doc, GetString, Map, ReadTxn, StateVector, Text, Transact, Update, updates::decoder::Decode,
     updates::encoder::Encode,

@@ -1,7 +1,7 @@
 //! Registers, maps, lists and expiring values.
 
+use numax_api_types::UndoOutcome::{AlreadyRestored, ChangedAgain, NotRestored, Restored};
 use numax_crdt::{Batch, Hlc, Kind};
-use numax_introspect::UndoOutcome::{AlreadyRestored, ChangedAgain, NotRestored, Restored};
 use numax_replica::Place;
 use numax_undo::{Options, Prefixes, UndoError};
 

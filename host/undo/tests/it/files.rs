@@ -1,8 +1,8 @@
 //! Files are uploaded again.
 
+use numax_api_types::UndoOutcome::{AlreadyRestored, ChangedAgain, Restored};
 use numax_blobs::{CHUNK_SIZE, Upload, read, remove_file, stat};
 use numax_crdt::{Batch, Kind};
-use numax_introspect::UndoOutcome::{AlreadyRestored, ChangedAgain, Restored};
 
 use crate::node::{Node, RUNTIME, Recorder, key, nodes, options, outcomes};
 

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use numax_api_types::UndoOutcome;
 use numax_crdt::{Kind, Position, Range, family::entries, family::lists};
-use numax_introspect::UndoOutcome;
 use numax_replica::{Draft, DraftError, Place, at_rest::StateView};
 use numax_store_tools::value::Value;
 use rand::{RngExt, SeedableRng, rngs::ChaCha8Rng};

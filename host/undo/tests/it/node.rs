@@ -3,8 +3,8 @@
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock};
 
+use numax_api_types::{UndoEntry, UndoOutcome};
 use numax_crdt::{Batch, Key, NodeId};
-use numax_introspect::{UndoEntry, UndoOutcome};
 use numax_replica::{Draft, DraftError, Given, Replica, ReplicaConfig, at_rest::StateView};
 use numax_undo::{Claim, Host, Options, Prefixes, Undo, UndoError};
 use tokio::runtime::{Builder, Runtime};

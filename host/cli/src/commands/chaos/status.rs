@@ -2,8 +2,8 @@
 
 use std::io::{IsTerminal, Write, stderr};
 
+use numax_api_types::format::clip;
 use numax_chaos::Progress;
-use numax_introspect::format::clip;
 
 /// Returns to the start of the line, and erases it.
 const ERASE: &str = "\r\x1b[K";

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, value_parser};
-use numax_introspect::Check;
+use numax_api_types::Check;
 
 use crate::registry::RegistryArgs;
 use crate::target::TargetsArgs;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use bytes::Bytes;
-use numax_introspect::Upload;
-use numax_introspect::views::{ClusterFacts, ModuleVersion};
+use numax_api_types::Upload;
+use numax_api_types::views::{ClusterFacts, ModuleVersion};
 use numax_releases::{Action, Content, Hash};
 use serde_json::json;
 

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use numax_admin::{Client, ClientError};
-use numax_introspect::format::printable;
-use numax_introspect::text::short_hash;
-use numax_introspect::views::ClusterFacts;
-use numax_introspect::{Activation, Check, Traffic, Upload, UploadMode, Uploaded};
+use numax_api_types::format::printable;
+use numax_api_types::text::short_hash;
+use numax_api_types::views::ClusterFacts;
+use numax_api_types::{Activation, Check, Traffic, Upload, UploadMode, Uploaded};
 use numax_node::config::LogFormat;
 use serde_json::{Value, json};
 

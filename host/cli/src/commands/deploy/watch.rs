@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use numax_introspect::Traffic;
-use numax_introspect::format::counted;
+use numax_api_types::Traffic;
+use numax_api_types::format::counted;
 
 use crate::progress::note;
 

@@ -6,7 +6,7 @@ use std::fmt::{Debug, Write as _};
 use std::io::{self, IsTerminal, Read, Write as _};
 use std::sync::Arc;
 
-use numax_introspect::format::{count, printable};
+use numax_api_types::format::{count, printable};
 use numax_os::terminal::{self, Keys};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use numax_admin::{Client, ClientError};
-use numax_introspect::format::{count, counted, printable};
-use numax_introspect::{
+use numax_api_types::format::{count, counted, printable};
+use numax_api_types::{
     JobAction, JobDetail, JobFacts, JobQuery, JobSelection, JobState, QueueFacts, QueueList, QueueState,
     Upload,
 };

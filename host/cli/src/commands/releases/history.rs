@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use numax_introspect::{ModuleReleases, ReleaseFacts};
+use numax_api_types::{ModuleReleases, ReleaseFacts};
 
 /// All releases, with the highest first.
 pub(crate) fn all(module: &ModuleReleases) -> Vec<&ReleaseFacts> {

@@ -8,9 +8,9 @@ pub(crate) mod rollout;
 pub(crate) mod undeploy;
 
 use clap::Args;
-use numax_introspect::format::{ago, printable};
-use numax_introspect::text::{short_hash, table};
-use numax_introspect::{ModuleReleases, ReleaseFacts};
+use numax_api_types::format::{ago, printable};
+use numax_api_types::text::{short_hash, table};
+use numax_api_types::{ModuleReleases, ReleaseFacts};
 use serde_json::json;
 
 use super::{print, print_json};

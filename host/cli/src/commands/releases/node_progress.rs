@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use numax_introspect::format::printable;
-use numax_introspect::views::{ClusterFacts, ClusterNode, ModuleVersion};
+use numax_api_types::format::printable;
+use numax_api_types::views::{ClusterFacts, ClusterNode, ModuleVersion};
 use numax_releases::Record;
 
 /// How long a node may send no report, receive nothing, or show no sign of the release. Records replicate within a second or two.

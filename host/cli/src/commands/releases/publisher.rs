@@ -5,10 +5,10 @@ use std::path::Path;
 
 use bytes::Bytes;
 use numax_admin::{Client, ClientError};
-use numax_introspect::format::{counted, now_ms, printable, size};
-use numax_introspect::text::short_hash;
-use numax_introspect::views::{ClusterFacts, KnownMember};
-use numax_introspect::{Check, ModuleReleases, Publication, Uploaded};
+use numax_api_types::format::{counted, now_ms, printable, size};
+use numax_api_types::text::short_hash;
+use numax_api_types::views::{ClusterFacts, KnownMember};
+use numax_api_types::{Check, ModuleReleases, Publication, Uploaded};
 use numax_net::NodeKey;
 use numax_releases::{Action, Hash, MAX_UNVERIFIED_NUMBER, Record, Statement};
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use numax_introspect::{ModuleReleases, ReleaseFacts};
+use numax_api_types::{ModuleReleases, ReleaseFacts};
 use numax_releases::{Action, Record};
 
 use super::publisher::{Attachments, Known, Publisher};
@@ -171,7 +171,7 @@ mod tests {
             let (ignored, releases) =
                 history("RRR").releases.into_iter().partition(|it| ignored.contains(&it.number));
             let running =
-                Some(numax_introspect::ReleaseRef { number: running, id: format!("{running}abcdef012") });
+                Some(numax_api_types::ReleaseRef { number: running, id: format!("{running}abcdef012") });
             let module = ModuleReleases { releases, ignored, running, ..ModuleReleases::default() };
             assert_eq!(choose(&module, None, "").unwrap().number, expected, "{module:?}");
         }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use numax_introspect::format::{counted, printable};
-use numax_introspect::views::{ClusterFacts, ClusterNode};
+use numax_api_types::format::{counted, printable};
+use numax_api_types::views::{ClusterFacts, ClusterNode};
 use serde_json::{Value, json};
 
 use super::node_progress::{NO_LINK, NO_REPORT, Progress, Tracker};

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use numax_admin::Client;
-use numax_introspect::{Command, CommandInput};
+use numax_api_types::{Command, CommandInput};
 use numax_node::config::{Inputs, KEYS, ModuleConfig, NodeConfig};
 use numax_runtime::Stdin;
 use tokio::sync::oneshot;

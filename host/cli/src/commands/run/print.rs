@@ -1,8 +1,8 @@
 //! `--print-…`: values at the end of a run, on stdout.
 
 use clap::Args;
+use numax_api_types::ValueQuery;
 use numax_crdt::Kind;
-use numax_introspect::ValueQuery;
 
 /// Values printed on stdout at the end of a run.
 #[derive(Debug, Default, Args)]

@@ -7,8 +7,8 @@ mod restore_id;
 
 use std::path::Path;
 
-use numax_introspect::format::size;
-use numax_introspect::{ListedSnapshot, SnapshotFacts};
+use numax_api_types::format::size;
+use numax_api_types::{ListedSnapshot, SnapshotFacts};
 use numax_node::config::{NodeConfig, load};
 use numax_node::{ConfiguredDatastore, RestoreTarget, snapshot_facts};
 use numax_replica::{CoreConfig, Durability, Meta, Replica, ReplicaConfig, engine_of};

@@ -1,7 +1,7 @@
 //! What both kinds of restore share: keeping the data that they replace, and the report about the restored datastore.
 
+use numax_api_types::format::printable;
 use numax_crdt::NodeId;
-use numax_introspect::format::printable;
 use numax_node::config::NodeConfig;
 use numax_node::{Adoption, ConfiguredDatastore, RestoredRelease};
 use numax_replica::at_rest::StateView;

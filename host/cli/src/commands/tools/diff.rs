@@ -1,6 +1,6 @@
 //! `numax diff`: 0 when the datastores are equal, 1 when they differ, 2 when they could not be compared.
 
-use numax_introspect::format::escape_bidi;
+use numax_api_types::format::escape_bidi;
 use numax_store_tools::diff::{Options, diff};
 use numax_store_tools::store::{Store, kinds};
 use numax_text::escape::unescape;

@@ -1,8 +1,8 @@
 //! `numax history`, and the requests of `--at`. Only a running node reads the past.
 
 use numax_admin::{Client, ClientError};
-use numax_introspect::HistoryQuery;
-use numax_introspect::format::printable;
+use numax_api_types::HistoryQuery;
+use numax_api_types::format::printable;
 use serde_json::json;
 
 use super::args::HistoryArgs;

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use numax_admin::ClientError;
-use numax_introspect::format::escape_bidi;
-use numax_introspect::{ImportOptions, ImportWarning, Imported, LineOutcome, LinePreview};
+use numax_api_types::format::escape_bidi;
+use numax_api_types::{ImportOptions, ImportWarning, Imported, LineOutcome, LinePreview};
 use numax_node::OfflineDatastore;
 use tokio::runtime::Runtime;
 

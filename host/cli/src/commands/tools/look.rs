@@ -3,8 +3,8 @@
 use std::io::{self, BufWriter, Write};
 
 use numax_admin::ClientError;
-use numax_introspect::format::{escape_bidi, printable};
-use numax_introspect::{KeyFacts, KeyQuery, ValueQuery};
+use numax_api_types::format::{escape_bidi, printable};
+use numax_api_types::{KeyFacts, KeyQuery, ValueQuery};
 use numax_store_tools::store::Store;
 use numax_store_tools::{DatastoreError, look};
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! Converts a line of an export to plain JSON strings.
 
+use numax_api_types::KeyFacts;
 use numax_crdt::Kind;
-use numax_introspect::KeyFacts;
 use numax_store_tools::value::has_backslash;
 use numax_text::escape::unescape;
 use serde_json::Value;

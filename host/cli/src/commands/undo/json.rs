@@ -1,6 +1,6 @@
 //! The output of `numax undo --json`: one object. Its entries are printed as they arrive, so they need no memory.
 
-use numax_introspect::{UndoEntry, UndoSummary};
+use numax_api_types::{UndoEntry, UndoSummary};
 use serde_json::json;
 
 use super::{Facts, UndoArgs};

@@ -7,9 +7,9 @@ use std::io::Write;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use numax_api_types::format::{counted, printable};
+use numax_api_types::{UndoEvent, UndoRequest};
 use numax_history::parse_zoned_time;
-use numax_introspect::format::{counted, printable};
-use numax_introspect::{UndoEvent, UndoRequest};
 
 use crate::exit::{Failure, USAGE};
 use crate::progress::note;

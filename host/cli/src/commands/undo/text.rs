@@ -1,7 +1,7 @@
 //! The output of `numax undo` for people.
 
-use numax_introspect::format::{clip, count, counted, printable};
-use numax_introspect::{UndoEntry, UndoOutcome, UndoSummary};
+use numax_api_types::format::{clip, count, counted, printable};
+use numax_api_types::{UndoEntry, UndoOutcome, UndoSummary};
 
 use crate::commands::print;
 

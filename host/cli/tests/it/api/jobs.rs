@@ -1,7 +1,7 @@
 //! `numax jobs`, its routes, and what the status, the metrics and the data commands say of jobs, on real nodes.
 
+use numax_api_types::format::now_ms;
 use numax_crdt::names::time;
-use numax_introspect::format::now_ms;
 use serde_json::Value;
 
 use super::support::{GRANTS, Node, Site, TOKEN, guest, head, send, until};

@@ -3,8 +3,8 @@
 use std::io::Write;
 use std::net::TcpStream;
 
+use numax_api_types::format::now_ms;
 use numax_crdt::names::time;
-use numax_introspect::format::now_ms;
 use serde_json::Value;
 
 use super::support::{GRANTS, Node, Site, TOKEN, guest, head, send, until};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use numax_api_types::format::now_ms;
 use numax_crdt::names::time;
-use numax_introspect::format::now_ms;
 use serde_json::{Value, json};
 
 use super::support::{Node, Site, TOKEN, head, send, until};

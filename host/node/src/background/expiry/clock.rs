@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use numax_expiry::{ClusterTime, Trust};
-use numax_inspector::Inspector;
+use numax_peer_reports::Inspector;
 use numax_replica::Replica;
 
 /// How long the node waits for a peer's clock before it relies on its own. It may have restarted with a wrong one.

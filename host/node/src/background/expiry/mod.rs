@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use numax_crdt::{Kind, Range};
 use numax_expiry::{Cleaner, ClusterTime, Family, WRITER};
-use numax_inspector::Inspector;
+use numax_peer_reports::Inspector;
 use numax_replica::{Draft, Replica};
 use numax_tasks::spawn_blocking;
 use tokio::sync::broadcast::error::RecvError;

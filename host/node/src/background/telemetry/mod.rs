@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use hyper::Request;
 use hyper::header::{CONTENT_TYPE, HOST};
+use numax_api_types::{RuntimeIntrospection, TelemetryReport};
 use numax_config::{ConfigError, NodeConfig, Source};
 use numax_http::endpoint::{Endpoint, Error};
-use numax_introspect::{RuntimeIntrospection, TelemetryReport};
 use tokio::time::{Instant, sleep};
 
 pub(crate) use mean::Mean;

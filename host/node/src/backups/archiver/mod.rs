@@ -6,12 +6,12 @@ mod worker;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
+use numax_api_types::{HistoryFacts, HistoryGap, Trouble};
 use numax_config::NodeConfig;
 use numax_crdt::NodeId;
 use numax_crdt::names::time;
 use numax_history::archive::{Archive, ArchiveError, LastCopy, Schedule, Writer, WriterOptions};
-use numax_inspector::Inspector;
-use numax_introspect::{HistoryFacts, HistoryGap, Trouble};
+use numax_peer_reports::Inspector;
 use numax_snapshots::{Repository, SnapshotError};
 use tokio::sync::watch;
 

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use numax_config::NodeConfig;
 use numax_crdt::{NodeId, VersionVector};
-use numax_inspector::KnownNodes;
 use numax_net::{ClusterName, Credentials};
+use numax_peer_reports::KnownNodes;
 use numax_replica::at_rest::now_ms;
 use numax_snapshots::facts::{Intent, Restore};
 use numax_snapshots::{Facts, SnapshotError};

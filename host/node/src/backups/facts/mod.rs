@@ -5,7 +5,7 @@ mod adopt;
 use numax_claims::SEAT_FILE;
 use numax_config::NodeConfig;
 use numax_crdt::NodeId;
-use numax_inspector::KnownNodes;
+use numax_peer_reports::KnownNodes;
 use numax_snapshots::Facts;
 
 pub use self::adopt::{Adoption, RestoreTarget};

@@ -1,6 +1,6 @@
 //! Releases reach every node.
 
-use numax_introspect::{NodeState, RuntimeControl, UploadMode};
+use numax_api_types::{NodeState, RuntimeControl, UploadMode};
 use numax_net::NodeKey;
 use numax_releases::{Action, Files};
 use numax_snapshots::{AwsVariables, Repository, RestoreOptions, quiet};

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use numax_api_types::{NodeState, Publication, ReleaseControl};
 use numax_blobs::{Upload, stat};
 use numax_crdt::{Key, Kind};
-use numax_introspect::{NodeState, Publication, ReleaseControl};
 use numax_net::NodeKey;
 use numax_node::config::ModuleConfig;
 use numax_releases::{Files, INDEX, Record, Statement};

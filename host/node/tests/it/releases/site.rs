@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use numax_harness::PATIENCE;
-use numax_harness::nonblocking::{request, retry};
-use numax_introspect::{
+use numax_api_types::{
     NodeState, Problem, Publication, ReleaseControl, ReleaseProgress, RuntimeIntrospection, Upload, Uploaded,
 };
+use numax_harness::PATIENCE;
+use numax_harness::nonblocking::{request, retry};
 use numax_net::NodeKey;
 use numax_net::ca::{self, IssueOptions};
 use numax_node::Modules;
@@ -130,7 +130,7 @@ impl Member {
             cluster: list.cluster.parse().unwrap(),
             module: "app".to_owned(),
             number: known.map_or(1, |known| known.next_number),
-            created_ms: numax_introspect::format::now_ms(),
+            created_ms: numax_api_types::format::now_ms(),
             supersedes: known.iter().flat_map(|it| &it.supersedes).map(|id| id.parse().unwrap()).collect(),
             action,
         }

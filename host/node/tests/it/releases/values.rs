@@ -1,6 +1,6 @@
 //! The values of variables that an upload or a release replaces are deleted from disk.
 
-use numax_introspect::{RuntimeControl, Upload, UploadMode};
+use numax_api_types::{RuntimeControl, Upload, UploadMode};
 
 use super::site::{App, Site};
 

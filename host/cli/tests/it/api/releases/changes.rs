@@ -102,7 +102,7 @@ fn a_finished_command_holds_up_neither_a_deployment_nor_an_undo() {
     assert!(summary.contains("on 1 of 1 node") && !summary.contains("unreachable"), "{summary}");
 
     let undo_on = |node: &str| {
-        let from = numax_crdt::names::time(numax_introspect::format::now_ms());
+        let from = numax_crdt::names::time(numax_api_types::format::now_ms());
         site.numax(&format!("set {node}:stock 5 --family pn-counters --data {node}")).expect(0, &[]);
         let undone = site.numax(&format!("undo --from {from} --prefix {node}: --yes --data {node}"));
         assert!(undone.expect(0, &[]).out.contains("restored 1 entry"));

@@ -4,8 +4,8 @@ use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
-use numax_introspect::format::now_ms;
-use numax_introspect::views::{Percentiles, SAMPLE_SECONDS, Sample};
+use numax_api_types::format::now_ms;
+use numax_api_types::views::{Percentiles, SAMPLE_SECONDS, Sample};
 use numax_metrics::Histogram;
 use numax_replica::{AppliedMeters, Replica};
 use numax_runtime::Module;

@@ -3,9 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use numax_api_types::format::now_ms;
+use numax_api_types::views::Finding;
 use numax_crdt::NodeId;
-use numax_introspect::format::now_ms;
-use numax_introspect::views::Finding;
 
 use crate::pair::Outcome;
 

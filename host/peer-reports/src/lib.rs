@@ -36,11 +36,11 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
+use numax_api_types::Build;
+use numax_api_types::format::now_ms;
+use numax_api_types::meters::ClusterMeters;
+use numax_api_types::views::{Comparison, Convergence, ModuleVersion, NotCompared};
 use numax_crdt::NodeId;
-use numax_introspect::Build;
-use numax_introspect::format::now_ms;
-use numax_introspect::meters::ClusterMeters;
-use numax_introspect::views::{Comparison, Convergence, ModuleVersion, NotCompared};
 use numax_net::NetHandle;
 use numax_replica::Replica;
 use numax_runtime::{Bus, PeerView};

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use numax_api_types::RetireRequest;
 use numax_crdt::NodeId;
-use numax_introspect::RetireRequest;
 use numax_wire::Message;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

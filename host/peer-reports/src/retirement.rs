@@ -13,10 +13,10 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::time::{Duration, Instant};
 
 use futures_util::future::{FutureExt, join_all, select_ok};
+use numax_api_types::RetireRequest;
+use numax_api_types::problem::blocking;
 use numax_crdt::names::{dot, parse_dot};
 use numax_crdt::{Dot, NodeId, Read, Told, VersionVector};
-use numax_introspect::RetireRequest;
-use numax_introspect::problem::blocking;
 use numax_net::{PeerAddr, Retirement};
 use numax_replica::Replica;
 use tokio::time::{sleep, timeout};

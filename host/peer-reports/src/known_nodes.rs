@@ -8,9 +8,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use numax_api_types::KnownNode;
+use numax_api_types::format::{now_ms, printable};
 use numax_crdt::NodeId;
-use numax_introspect::KnownNode;
-use numax_introspect::format::{now_ms, printable};
 use numax_net::NetHandle;
 use numax_snapshots::facts::Member;
 use numax_store::state_file;

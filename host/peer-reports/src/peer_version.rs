@@ -6,8 +6,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use numax_api_types::format::printable;
 use numax_crdt::NodeId;
-use numax_introspect::format::printable;
 use numax_net::CloseCode;
 
 use crate::calls::Request;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use numax_introspect::Build;
-use numax_introspect::format::now_ms;
-use numax_introspect::views::{Finding, ModuleVersion};
+use numax_api_types::Build;
+use numax_api_types::format::now_ms;
+use numax_api_types::views::{Finding, ModuleVersion};
 use numax_replica::{Health, Replica, Trouble};
 use serde::{Deserialize, Serialize};
 

@@ -6,9 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use numax_api_types::format::now_ms;
+use numax_api_types::views::{Cause, Finding, Side};
 use numax_crdt::NodeId;
-use numax_introspect::format::now_ms;
-use numax_introspect::views::{Cause, Finding, Side};
 use numax_replica::Replica;
 use serde::de::DeserializeOwned;
 

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use numax_api_types::format::clip;
 use numax_crdt::family::{describe, is_replicated, subkey, text};
 use numax_crdt::{Batch, Key, Kind, Read, RowFacts, Rows, Told, VersionVector, Write, row};
-use numax_introspect::format::clip;
 use numax_replica::Replica;
 use numax_replica::at_rest::StateView;
 use numax_store::KvError;

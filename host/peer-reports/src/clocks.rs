@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use numax_api_types::views::MAX_CLOCK_SKEW_MS;
 use numax_crdt::NodeId;
 use numax_expiry::{CLOCK_TOLERANCE_MS, ClusterTime};
-use numax_introspect::views::MAX_CLOCK_SKEW_MS;
 
 use crate::Inspector;
 
