@@ -15,7 +15,7 @@ export default {
   integrations: [
     starlight({
       title: 'numax',
-      logo: { src: '../../host/dashboard/assets/icon.svg' },
+      logo: { src: '../../host/operate/dashboard/assets/icon.svg' },
       social: [{ icon: 'github', label: 'Source code', href: REPOSITORY }],
       sidebar: JSON.parse(readFileSync('src/content/sidebar.json', 'utf8')),
       routeMiddleware: './src/version-sidebar.ts',

@@ -15,7 +15,7 @@ pub(crate) fn policy(input: Bytes) -> bool {
 
 pub(crate) fn policy_seeds() -> Vec<Bytes> {
     vec![
-        include_str!("../../host/policy/tests/good/inventory.policy.toml").into(),
+        include_str!("../../host/data/policy/tests/good/inventory.policy.toml").into(),
         include_str!("../../bench/guests/hostile/policy.toml").into(),
     ]
 }

@@ -17,9 +17,9 @@ pub(crate) fn release(input: Bytes) -> bool {
 
 pub(crate) fn release_seeds() -> Vec<Bytes> {
     vec![
-        include_str!("../../host/releases/tests/fixtures/format-1-release.txt").into(),
-        include_str!("../../host/releases/tests/fixtures/format-1-rollback.txt").into(),
-        include_str!("../../host/releases/tests/fixtures/format-1-removal.txt").into(),
+        include_str!("../../host/cluster/releases/tests/fixtures/format-1-release.txt").into(),
+        include_str!("../../host/cluster/releases/tests/fixtures/format-1-rollback.txt").into(),
+        include_str!("../../host/cluster/releases/tests/fixtures/format-1-removal.txt").into(),
     ]
 }
 

@@ -1,4 +1,4 @@
-//! The write-ahead log, and seeds for snapshot files. `host/replica/src/log/mod.rs` describes the log's format.
+//! The write-ahead log, and seeds for snapshot files. `host/data/replica/src/log/mod.rs` describes the log's format.
 
 use crate::data::{open, turn};
 use bytes::Bytes;
@@ -66,7 +66,7 @@ pub(crate) fn record_seeds() -> Vec<Bytes> {
 }
 
 pub(crate) fn export_seeds() -> Vec<Bytes> {
-    vec![Bytes::from_static(include_bytes!("../../host/snapshots/tests/golden/portable-1.numaxpak"))]
+    vec![Bytes::from_static(include_bytes!("../../host/backup/snapshots/tests/golden/portable-1.numaxpak"))]
 }
 
 /// One row of each table.

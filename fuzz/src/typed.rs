@@ -1,7 +1,7 @@
 //! Text that operators write: env files, times, cron schedules and imports.
 
 // This file needs nothing else of the supervisor, so the fuzzer does not have to build that crate.
-#[path = "../../host/supervisor/src/variables/env_file.rs"]
+#[path = "../../host/node/supervisor/src/variables/env_file.rs"]
 mod env_file;
 
 use bytes::Bytes;

@@ -37,7 +37,7 @@ async function wholeFile(key) {
   return stream && new Uint8Array(await new Response(stream).arrayBuffer());
 }
 
-/** The README of host/runtime/tests/families describes it. */
+/** The README of host/guest/runtime/tests/families describes it. */
 async function deliver(url, job) {
   const { status } = await numax.fetch(url, { method: 'POST', body: `${job.queue} ${job.id} ${job.attempt}` });
   numax.counter(`status:${status}`).increment(1);

@@ -47,7 +47,7 @@ test('a row loses no column', () => {
 });
 
 test('a query may call the functions that the host allows, and read no internal table', () => {
-  const host = readFileSync(new URL('../../host/sql/src/guard.rs', import.meta.url), 'utf8');
+  const host = readFileSync(new URL('../../host/data/sql/src/guard.rs', import.meta.url), 'utf8');
   assert.deepEqual(FUNCTIONS, /const FUNCTIONS: &str = "(.*?)"/s.exec(host)[1].trim().split(/\s+/));
   node({}, { tables });
   assert.throws(() => sql('SELECT id FROM notes ORDER BY RANDOM()'), { code: 'invalid', message: /cannot call random/ });

@@ -48,7 +48,7 @@ def put_broken(key: str, kind: str, pieces: list[Any]) -> None:
 
 
 def deliver(url: str, job: numax.Job) -> None:
-    """The README of host/runtime/tests/families describes it."""
+    """The README of host/guest/runtime/tests/families describes it."""
     status = numax.fetch(url, "POST", body=f"{job.queue} {job.id} {job.attempt}").status
     numax.Counter(f"status:{status}").increment(1)
     if status == 422:

@@ -23,7 +23,7 @@ class Queries(unittest.TestCase):
         self.assertRaisesRegex(TypeError, "argument of its own", sql, "SELECT ?", (1,))
 
     def test_a_query_may_call_the_functions_that_the_host_allows_and_read_no_internal_table(self) -> None:
-        host = Path(__file__, "../../../host/sql/src/guard.rs").resolve().read_text()
+        host = Path(__file__, "../../../host/data/sql/src/guard.rs").resolve().read_text()
         self.assertEqual(FUNCTIONS, re.findall('const FUNCTIONS: &str = "([^"]*)"', host)[0].split())
         Node(None, tables=TABLES)
         self.assertRaisesRegex(Invalid, "cannot call random", sql, "SELECT id FROM notes ORDER BY RANDOM()")

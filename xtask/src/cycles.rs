@@ -83,7 +83,8 @@ fn cyclic_imports(files: &[(PathBuf, String)]) -> Vec<String> {
 #[test]
 fn modules_form_no_import_cycle() {
     let root = shell::root();
-    let crates = fs::read_dir(root.join("host")).unwrap().map(|entry| entry.unwrap().path());
+    let folders_in = |folder: PathBuf| fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let crates = folders_in(root.join("host")).flat_map(folders_in);
     let mut found = Vec::new();
     for src in crates.chain([root.join("sdk-rust")]).map(|dir| dir.join("src")).filter(|src| src.is_dir()) {
         let read =

@@ -1,4 +1,4 @@
-//! Checks that each module of `host/runtime` imports only the layers below it. Cargo does the same between crates.
+//! Checks that each module of `host/guest/runtime` imports only the layers below it. Cargo does the same between crates.
 
 use crate::shell;
 use std::fs;
@@ -56,7 +56,7 @@ pub(crate) fn files_in(folder: &Path) -> Vec<PathBuf> {
 
 #[test]
 fn runtime_modules_import_only_lower_layers() {
-    let src = shell::root().join("host/runtime/src");
+    let src = shell::root().join("host/guest/runtime/src");
     let mut files = files_in(&src);
     files.retain(|file| file.extension() == Some("rs".as_ref()) && *file != src.join("lib.rs"));
     let check =

@@ -42,10 +42,10 @@ impl Language {
     /// The guest that does what it is told, for tests.
     pub fn families(self) -> &'static str {
         match self {
-            Self::Rust => "host/runtime/tests/families/rust",
-            Self::Go => "host/runtime/tests/families/go",
-            Self::JavaScript => "host/runtime/tests/families/js",
-            Self::Python => "host/runtime/tests/families/python",
+            Self::Rust => "host/guest/runtime/tests/families/rust",
+            Self::Go => "host/guest/runtime/tests/families/go",
+            Self::JavaScript => "host/guest/runtime/tests/families/js",
+            Self::Python => "host/guest/runtime/tests/families/python",
         }
     }
 

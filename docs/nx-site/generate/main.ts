@@ -79,6 +79,6 @@ function writeAlias(page: Page): void {
 for (const folder of ['src/content', 'public']) rmSync(folder, { recursive: true, force: true });
 for (const [version, pages] of Object.entries(versions)) pages.forEach((page) => writePage(version, page));
 current.forEach(writeAlias);
-write('public/favicon.svg', read('host/dashboard/assets/icon.svg'));
+write('public/favicon.svg', read('host/operate/dashboard/assets/icon.svg'));
 const sidebars = Object.entries(versions).map(([label, pages]) => ({ label, items: sidebar(label, pages.map((page) => slug(page.source))) }));
 write('src/content/sidebar.json', JSON.stringify(sidebars));

@@ -66,7 +66,7 @@ func (f field) values(text string) (values []int) {
 	return values
 }
 
-// NextOccurrence is the schedule's first occurrence after a time, by the rules of host/cron. A skipped local time runs when the
+// NextOccurrence is the schedule's first occurrence after a time, by the rules of host/base/cron. A skipped local time runs when the
 // clocks jump, and a repeated one only the first time.
 func (q Queue) NextOccurrence(after time.Time) (time.Time, error) {
 	text := strings.ToUpper(strings.TrimSpace(q.Schedule))

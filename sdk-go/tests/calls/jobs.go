@@ -30,7 +30,7 @@ func init() {
 	functions["jobs.cancel-key"] = func(queue, key string) (bool, error) { return jobs.Queue[string](queue).CancelKey(key) }
 }
 
-// Deliver is the handler of the queue "mail". The README of host/runtime/tests/families describes it.
+// Deliver is the handler of the queue "mail". The README of host/guest/runtime/tests/families describes it.
 func Deliver(url string, job *jobs.Job) error {
 	response, err := fetch.Client(0).Post(url, "text/plain", strings.NewReader(fmt.Sprint(job.Queue, " ", job.ID, " ", job.Attempt)))
 	if err != nil {

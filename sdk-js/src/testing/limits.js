@@ -1,5 +1,5 @@
-// Counts what a turn on a test node has used of a real node's limits. The host's are in host/replica/src/draft/usage.rs and
-// host/runtime/src/session.
+// Counts what a turn on a test node has used of a real node's limits. The host's are in host/data/replica/src/draft/usage.rs and
+// host/guest/runtime/src/session.
 
 export const MAX_LOCKS = 100;
 

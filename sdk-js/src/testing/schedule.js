@@ -1,4 +1,4 @@
-// The occurrences of a schedule, by the rules of host/cron. A local time is held as if it were UTC.
+// The occurrences of a schedule, by the rules of host/base/cron. A local time is held as if it were UTC.
 
 import { outsideGuest } from '../parity.js';
 

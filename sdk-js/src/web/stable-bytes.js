@@ -10,7 +10,7 @@ import { define, expose } from './idl.js';
 /** The bytes of a buffer of this size are allocated apart from the object, and never move. The engine inlines up to 96 bytes. */
 const STABLE_SIZE = 128;
 
-/** A node warns about components that lack this text: see host/runtime/src/module/js_advisory.rs. Never change it. */
+/** A node warns about components that lack this text: see host/guest/runtime/src/module/js_advisory.rs. Never change it. */
 const FIX_MARKER = 'numax-fix:stable-bytes';
 
 /** @param {BufferSource} source */

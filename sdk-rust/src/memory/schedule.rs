@@ -1,4 +1,4 @@
-//! The occurrences of a schedule, by the rules of `host/cron`. Times are seconds, and a local time is held as if it were UTC.
+//! The occurrences of a schedule, by the rules of `host/base/cron`. Times are seconds, and a local time is held as if it were UTC.
 
 use std::collections::BTreeSet;
 use tz::{TimeZone, UtcDateTime};

@@ -159,7 +159,7 @@ fn the_test_nodes_of_rust_and_go_allow_the_functions_of_the_host() {
         let (_, rest) = source.split_once(start).unwrap();
         rest.split(['"', '`']).nth(1).unwrap().split_whitespace().collect()
     }
-    let host = listed(include_str!("../../../host/sql/src/guard.rs"), "const FUNCTIONS:");
+    let host = listed(include_str!("../../../host/data/sql/src/guard.rs"), "const FUNCTIONS:");
     assert!(host.contains("count"));
     assert_eq!(listed(include_str!("../../src/memory/sql/guard.rs"), "const FUNCTIONS:"), host);
     assert_eq!(
@@ -171,14 +171,14 @@ fn the_test_nodes_of_rust_and_go_allow_the_functions_of_the_host() {
 #[test]
 fn the_test_node_has_the_math_functions_and_the_json_reader_of_the_host() {
     let host = [
-        include_str!("../../../host/sql/src/json.rs"),
-        include_str!("../../../host/sql/src/math_functions.rs"),
+        include_str!("../../../host/data/sql/src/json.rs"),
+        include_str!("../../../host/data/sql/src/math_functions.rs"),
     ];
     let copies = [
         include_str!("../../src/memory/sql/json.rs"),
         include_str!("../../src/memory/sql/math_functions.rs"),
     ];
-    assert!(host == copies, "copy these files from host/sql/src");
+    assert!(host == copies, "copy these files from host/data/sql/src");
     numax::test::tables(POLICY);
     assert_eq!(all::<(f64, f64)>("SELECT floor(6.25), sqrt(6.25)"), [(6.0, 2.5)]);
 }

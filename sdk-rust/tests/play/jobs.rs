@@ -1,4 +1,4 @@
-//! The calls of `jobs`, and the handler of the queue `mail`. The README of `host/runtime/tests/families` describes it.
+//! The calls of `jobs`, and the handler of the queue `mail`. The README of `host/guest/runtime/tests/families` describes it.
 
 use super::{Arguments, ok};
 use numax::Counter;

@@ -3,7 +3,7 @@
 //! The feature needs `--cfg tokio_unstable`, with which cargo would compile all of numax again. This program needs only tokio
 //! and gRPC. `xtask/src/others/console.rs` runs it.
 
-#[path = "../../../host/cli/src/logging/console.rs"]
+#[path = "../../../host/node/cli/src/logging/console.rs"]
 mod console;
 
 use anyhow::{Context, Result, bail};

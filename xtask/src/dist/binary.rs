@@ -50,7 +50,7 @@ pub fn host() -> Result<&'static str> {
     let host = shell::output(shell::program("rustc").args(["--print", "host-tuple"]))?;
     let host = host.trim();
     TARGETS.into_iter().find(|target| *target == host).with_context(|| {
-        format!("{host} is not a release platform; use `cargo install --locked --path host/cli`")
+        format!("{host} is not a release platform; use `cargo install --locked --path host/node/cli`")
     })
 }
 

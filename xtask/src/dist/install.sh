@@ -46,7 +46,7 @@ choose_archive() {
     done <<END
 $CHECKSUMS
 END
-    fail "this is $system, for which the installer has no build. From the sources: cargo install --locked --path host/cli"
+    fail "this is $system, for which the installer has no build. From the sources: cargo install --locked --path host/node/cli"
 }
 
 check_tools() {

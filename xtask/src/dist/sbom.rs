@@ -19,7 +19,7 @@ pub fn of(target: &str) -> Result<Value> {
     let tree =
         shell::output(tree.args(["--edges=normal,no-proc-macro", "--prefix=depth", "--format=|{p}|{l}|"]))?;
     let lock = fs::read_to_string(shell::root().join("Cargo.lock"))?;
-    let npm = fs::read(shell::root().join("host/dashboard/assets/package-lock.json"))?;
+    let npm = fs::read(shell::root().join("host/operate/dashboard/assets/package-lock.json"))?;
     document(target, &tree, &lock, &serde_json::from_slice(&npm)?)
 }
 

@@ -93,7 +93,13 @@ pub fn other_hosts(numax: &Path) -> Result<()> {
 pub fn legacy_c(numax: &Path) -> Result<()> {
     let home = tempfile::tempdir()?;
     let mut clang = shell::program("clang");
-    clang.args(["--target=wasm32", "-O2", "-nostdlib", "-Wl,--no-entry", "host/runtime/tests/legacy/old.c"]);
+    clang.args([
+        "--target=wasm32",
+        "-O2",
+        "-nostdlib",
+        "-Wl,--no-entry",
+        "host/guest/runtime/tests/legacy/old.c",
+    ]);
     shell::run(clang.arg("-o").arg(home.path().join("old.wasm")))?;
     let run = |line: &str| shell::output(Command::new(numax).args(line.split(' ')).current_dir(home.path()));
     run("policy init old.wasm")?;

@@ -54,7 +54,7 @@ fn start_node(numax: &Path, home: &Path) -> Result<Node> {
     let (target, module) = (shell::target_dir().join("test-guests"), home.join("web.wasm"));
     let mut cargo = shell::cargo();
     cargo.args(["build", "--release", "--locked", "--example=web", "--target=wasm32-wasip2", "--target-dir"]);
-    shell::run(cargo.arg(&target).arg("--manifest-path=host/runtime/tests/guests/Cargo.toml"))?;
+    shell::run(cargo.arg(&target).arg("--manifest-path=host/guest/runtime/tests/guests/Cargo.toml"))?;
     fs::copy(target.join("wasm32-wasip2/release/examples/web.wasm"), &module)?;
     fs::write(home.join("web.policy.toml"), "[capabilities]\nnetwork.serve = true\ntime = true\n")?;
     let mut node = Node::new(numax, home, "node", &module)?;

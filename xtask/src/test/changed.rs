@@ -122,7 +122,7 @@ mod tests {
 
     #[test]
     fn a_change_affects_its_crate_and_the_crates_that_use_it() {
-        let affected = affected_by("host/runtime/src/lib.rs");
+        let affected = affected_by("host/guest/runtime/src/lib.rs");
         for (package, is_affected) in
             [("numax-runtime", true), ("numax-node", true), ("numax-cli", true), ("numax-replica", false)]
         {
@@ -134,7 +134,7 @@ mod tests {
     #[test]
     fn a_changed_test_affects_only_its_crate() {
         let expected = Affected { packages: ["numax-crdt".to_owned()].into(), ..Affected::default() };
-        assert_eq!(affected_by("host/crdt/tests/it/main.rs"), expected);
+        assert_eq!(affected_by("host/data/crdt/tests/it/main.rs"), expected);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-// The REST reference, from the OpenAPI document. A test of host/admin compares that document with the routes.
+// The REST reference, from the OpenAPI document. A test of host/operate/admin compares that document with the routes.
 
 import { parse } from 'yaml';
 import { blocks, code, fence, prose, table } from '../markdown.ts';

@@ -1,1 +1,0 @@
-../../../../../sdk-python/tests/calls.py
