@@ -106,7 +106,8 @@ async fn sample_peaks(mesh: &Mesh, peaks: &mut [f64]) -> Result<()> {
 
 /// Uploads `count` copies of `piece` as one file to the first node. Returns the time until all nodes have it.
 async fn replicate(mesh: &Mesh, piece: &[u8], count: usize) -> Result<Duration> {
-    let (began, length) = (Instant::now(), (piece.len() * count).to_string());
+    let began = Instant::now();
+    let length = (piece.len() * count).to_string();
     let mut stream = TcpStream::connect(mesh.nodes[0].address).await?;
     let head = format!(
         "PUT {PATH} HTTP/1.1\r\nhost: bench\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n"
@@ -135,7 +136,9 @@ async fn replicate(mesh: &Mesh, piece: &[u8], count: usize) -> Result<Duration> 
 
 /// Returns the rate in MiB a second.
 async fn download(address: SocketAddr, path: &str, file_mib: usize) -> Result<f64> {
-    let (mut client, began, mut length) = (Client::connect(address).await?, Instant::now(), 0);
+    let mut client = Client::connect(address).await?;
+    let began = Instant::now();
+    let mut length = 0;
     let mut body = client.open(Request::get(path).header("host", "bench")).await?.into_body();
     while let Some(frame) = body.frame().await {
         length += frame?.data_ref().map_or(0, |data| data.len());

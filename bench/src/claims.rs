@@ -26,7 +26,9 @@ const FIGURES: [(&str, &str); 4] = [
 pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>> {
     let flags = ["--durability", "fsync", "--copies", "2", "--voter", "n0,n1,n2"];
     let mesh = Mesh::with_flags(product, "claims", 3, &flags)?;
-    let (time, mut claims, mut writes) = (Duration::from_secs(seconds), Vec::new(), Vec::new());
+    let time = Duration::from_secs(seconds);
+    let mut claims = Vec::new();
+    let mut writes = Vec::new();
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         mesh.wait_until_served("/claim/first").await?;
         for _ in 0..rounds {
@@ -78,7 +80,8 @@ async fn request(
     period: Duration,
 ) -> Result<Vec<f64>> {
     static KEYS: AtomicU64 = AtomicU64::new(0);
-    let (mut next, mut latencies) = (time.start, Vec::new());
+    let mut next = time.start;
+    let mut latencies = Vec::new();
     while next.max(Instant::now()) < time.end {
         if next > Instant::now() {
             tokio::time::sleep_until(next.into()).await;

@@ -22,7 +22,9 @@ const BATCHES: u32 = 150;
 pub fn run(product: &Product) -> Result<Vec<Figure>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let of = |members| runtime.block_on(measure(&Mesh::start(product, members)?));
-    let (alone, few, many) = (of(1)?, of(5)?, of(200)?);
+    let alone = of(1)?;
+    let few = of(5)?;
+    let many = of(200)?;
     let received = |cost: &Cost| [(cost.batch - alone.batch) / (cost.members - 1.0)];
     let idle = |cost: &Cost| [cost.idle / cost.members];
     Ok(vec![
@@ -65,9 +67,11 @@ async fn measure(mesh: &Mesh) -> Result<Cost> {
         tokio::time::sleep(Duration::from_secs(60)).await;
     }
 
-    let (before, start) = (cpu()?, Instant::now());
+    let before = cpu()?;
+    let start = Instant::now();
     write(mesh, BATCHES as usize).await?;
-    let (between, took) = (cpu()?, start.elapsed());
+    let between = cpu()?;
+    let took = start.elapsed();
     // On a full machine the nodes use as much with writes as without.
     let available = took.as_secs_f64() * 1e6 * std::thread::available_parallelism()?.get() as f64;
     ensure!(

@@ -53,7 +53,8 @@ pub fn run(product: &Product, seconds: u64) -> Result<Vec<Figure>> {
         vec![Figure::new("expiry", "keys written", "key/min", &[rate], "the target", &[10_000.0])];
     for (index, (what, unit)) in FIGURES.into_iter().enumerate() {
         let column = |samples: &[[f64; 4]]| Vec::from_iter(samples.iter().map(|sample| sample[index]));
-        let (middle, last) = (column(&samples[third..2 * third]), column(&samples[2 * third..]));
+        let middle = column(&samples[third..2 * third]);
+        let last = column(&samples[2 * third..]);
         let what = format!("{what}, last third of {seconds} s");
         figures.push(Figure::new("expiry", &what, unit, &last, "the middle third", &middle));
     }
@@ -63,8 +64,8 @@ pub fn run(product: &Product, seconds: u64) -> Result<Vec<Figure>> {
 /// Writes every [`WRITERS`]th key. Returns its keys a minute.
 async fn write(address: SocketAddr, number: u32, start: Instant, period: Duration) -> Result<f64> {
     let mut client = Client::connect(address).await?;
-    let (mut ticks, mut written) =
-        (tokio::time::interval_at(start + SPACING * number, SPACING * WRITERS), 0_u32);
+    let mut ticks = tokio::time::interval_at(start + SPACING * number, SPACING * WRITERS);
+    let mut written = 0_u32;
     while ticks.tick().await < start + period * PERIODS {
         // Keys are in random order, as hashes of session tokens are.
         let key = numax_crdt::mix(u64::from(written) << 32 | u64::from(number));

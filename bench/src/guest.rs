@@ -22,7 +22,8 @@ pub fn run(product: &Product, rounds: usize) -> Result<Vec<Figure>> {
     let home = tempfile::tempdir()?;
     let mut figures = Vec::new();
     for (mode, what, count) in MODES {
-        let (mut guest, mut native) = (Vec::new(), Vec::new());
+        let mut guest = Vec::new();
+        let mut native = Vec::new();
         for round in 0..rounds {
             guest.push(component(product, &wasm, &home.path().join(format!("{mode}-{round}")), mode, count)?);
             native.push(replica(&home.path().join(format!("{mode}-{round}-native")), mode, count)?);

@@ -70,10 +70,12 @@ struct Runs {
 impl Runs {
     /// Runs a command against the node, and returns its output.
     fn add(&mut self, product: &Product, mesh: &Mesh, args: &[&str]) -> Result<String> {
-        let (mut command, output) = (product.command(), mesh.home.path().join("output"));
+        let mut command = product.command();
+        let output = mesh.home.path().join("output");
         command.current_dir(mesh.home.path()).args(args).args(["--data", "n0"]);
         command.stdout(std::fs::File::create(&output)?).stderr(Stdio::inherit());
-        let (began, mut peak_kib) = (Instant::now(), 0.0_f64);
+        let began = Instant::now();
+        let mut peak_kib = 0.0_f64;
         let mut process = Process(command.spawn()?);
         let status = loop {
             peak_kib = peak_kib.max(mesh.nodes[0].process.anonymous_kib()?);
@@ -98,8 +100,10 @@ struct Costs {
 impl Costs {
     /// Writes `log_mib` of log, overwrites every key once more, and then reads and restores the state before that.
     fn measure(product: &Product, flags: &[&str], log_mib: u64, rounds: usize) -> Result<Self> {
-        let (mesh, keys) = (Mesh::with_flags(product, "history", 1, flags)?, log_mib * KEYS_PER_MIB);
-        let (get, mut costs) = (["get", "bench:00000000"], Self::default());
+        let mesh = Mesh::with_flags(product, "history", 1, flags)?;
+        let keys = log_mib * KEYS_PER_MIB;
+        let get = ["get", "bench:00000000"];
+        let mut costs = Self::default();
         write(&mesh, keys, (log_mib << 20) / VALUE_BYTES)?;
         let right = Runs::default().add(product, &mesh, &get)?;
         let mark = Instant::now() + SETTLE / 2;

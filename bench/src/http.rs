@@ -68,7 +68,8 @@ pub fn measure<const N: usize>(
     }
     for _ in 0..rounds {
         for (at, server) in servers.into_iter().enumerate() {
-            let (before, start) = (server.process.cpu_micros()?, Instant::now());
+            let before = server.process.cpu_micros()?;
+            let start = Instant::now();
             let requests = load::run(&[server.address], "GET /", Duration::from_secs(seconds))? as f64;
             rps[at].push(requests / start.elapsed().as_secs_f64());
             cpu[at].push((server.process.cpu_micros()? - before) / requests);

@@ -53,7 +53,8 @@ pub fn run(
     let plan = (rounds, Duration::from_secs(seconds));
     // The relay needs a thread while this one waits for a node to start.
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-    let (locked, one_name) = (Work::NewNames("lock", "1"), Work::OneName("lock"));
+    let locked = Work::NewNames("lock", "1");
+    let one_name = Work::OneName("lock");
 
     let mesh = Mesh::with_flags(product, "locks", 3, &VOTERS)?;
     runtime.block_on(wait_for_majority(&mesh))?;
@@ -75,8 +76,10 @@ pub fn run(
     drop(node);
 
     // This guest does not import the locks, so an older program can run it.
-    let (wasm, write) = (product.guest("claims")?, Work::NewNames("write", "true"));
-    let (node, other) = (start_alone(product, &wasm)?, start_alone(baseline.unwrap_or(product), &wasm)?);
+    let wasm = product.guest("claims")?;
+    let write = Work::NewNames("write", "true");
+    let node = start_alone(product, &wasm)?;
+    let other = start_alone(baseline.unwrap_or(product), &wasm)?;
     let [plain, other] = runtime.block_on(measure([(&node, write), (&other, write)], CLIENTS, plan))?;
 
     let rate = |what, runs: &Runs, against, limit: &[f64]| {
@@ -99,7 +102,8 @@ pub fn run(
 
 /// Starts a node outside any cluster.
 fn start_alone(product: &Product, wasm: &std::path::Path) -> Result<Mesh> {
-    let (home, address) = (tempfile::tempdir()?, free_address()?);
+    let home = tempfile::tempdir()?;
+    let address = free_address()?;
     let mut command = product.node(home.path());
     command.arg(wasm).args(["--data", "n0", "--http", &address.to_string()]);
     Ok(Mesh { nodes: vec![Server::start(&mut command, address, None)?], home })
@@ -150,7 +154,8 @@ async fn load(mesh: &Mesh, work: Work, count: usize, time: Duration, runs: &mut 
 /// Sends one request after another, and returns how many were confirmed. A refused lock counts only as a wait.
 async fn request(mut client: Client, work: Work, end: Instant) -> Result<(u32, Runs)> {
     static NAMES: AtomicU64 = AtomicU64::new(0);
-    let (mut confirmed, mut own) = (0, Runs::default());
+    let mut confirmed = 0;
+    let mut own = Runs::default();
     while Instant::now() < end {
         let path = match work {
             Work::NewNames(action, _) => {
@@ -178,7 +183,9 @@ async fn verify(mesh: &Mesh, name: &str, numbers: &mut [u64]) -> Result<()> {
     if let Some((found, wanted)) = numbers.iter().zip(1_u64..).find(|(found, wanted)| **found != *wanted) {
         bail!("increment {wanted} of the name `{name}` got the number {found}");
     }
-    let (start, path, wanted) = (Instant::now(), format!("/read/{name}"), numbers.len() as u64);
+    let start = Instant::now();
+    let path = format!("/read/{name}");
+    let wanted = numbers.len() as u64;
     ensure!(wanted > 0, "no request got the lock `{name}`");
     for node in &mesh.nodes {
         let mut client = Client::connect(node.address).await?;

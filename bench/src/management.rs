@@ -54,7 +54,8 @@ impl Node {
     /// Starts a node with ten copies of the guest `hello`, and waits until it is ready.
     fn start(product: &Product, home: &Path) -> Result<Self> {
         std::fs::create_dir(home)?;
-        let (hello, mut config) = (product.guest("hello")?, String::new());
+        let hello = product.guest("hello")?;
+        let mut config = String::new();
         for number in 0..MODULES {
             let route = if number == 0 { "/".to_owned() } else { format!("/{number}") };
             let policy = format!("[capabilities]\nnetwork.serve = true\n[http]\nroutes = ['{route}']");
@@ -63,7 +64,8 @@ impl Node {
                 &format!("[[module]]\nname = 'm{number}'\npath = {hello:?}\npolicy = '{number}.toml'\n");
         }
         std::fs::write(home.join("numax.toml"), config)?;
-        let (address, api) = (free_address()?, free_address()?);
+        let address = free_address()?;
+        let api = free_address()?;
         let mut command = product.node(home);
         command.args(["--http", &address.to_string(), "--api-listen", &api.to_string()]);
         let node = Self { server: Server::start(command.env("NX_API_TOKEN", TOKEN), address, None)?, api };
@@ -74,7 +76,8 @@ impl Node {
     /// Sends a request to the API `count` times. Returns the milliseconds that each took.
     fn time(&self, route: &str, count: usize) -> Result<Vec<f64>> {
         tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-            let (mut client, mut took) = (Client::connect(self.api).await?, Vec::new());
+            let mut client = Client::connect(self.api).await?;
+            let mut took = Vec::new();
             for _ in 0..count {
                 let began = Instant::now();
                 client.get_api(&format!("/api/v1/{route}"), TOKEN).await?;

@@ -45,10 +45,13 @@ impl Mesh {
         numbers: Range<usize>,
         flags: &[&str],
     ) -> Result<Self> {
-        let (wasm, home, mut nodes) = (product.guest(guest)?, tempfile::tempdir()?, Vec::new());
+        let wasm = product.guest(guest)?;
+        let home = tempfile::tempdir()?;
+        let mut nodes = Vec::new();
         for number in numbers.clone() {
-            let (name, http, (listen, _reserved)) =
-                (format!("n{number}"), free_address()?, reserve_address()?);
+            let name = format!("n{number}");
+            let http = free_address()?;
+            let (listen, _reserved) = reserve_address()?;
             let mut command = product.server(home.path());
             command.arg(&wasm).args(["--data", &name, "--node-name", &name, "--http", &http.to_string()]);
             command.args(["--listen", &listen.to_string(), "--transport", "quic"]).args(flags);
@@ -70,10 +73,13 @@ impl Mesh {
         flags: &[&str],
         variables: &[(&str, &str)],
     ) -> Result<Self> {
-        let (wasm, home) = (product.guest(guest)?, tempfile::tempdir()?);
-        let (first, mut nodes) = (free_address()?.to_string(), Vec::new());
+        let wasm = product.guest(guest)?;
+        let home = tempfile::tempdir()?;
+        let first = free_address()?.to_string();
+        let mut nodes = Vec::new();
         for number in 0..count {
-            let (mut command, address) = (product.node(home.path()), free_address()?);
+            let mut command = product.node(home.path());
+            let address = free_address()?;
             command.arg(&wasm).envs(variables.iter().copied());
             command.args(["--data", &format!("n{number}"), "--http", &address.to_string()]).args(flags);
             command.args(["--node-name", &format!("n{number}")]);

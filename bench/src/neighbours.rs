@@ -48,7 +48,8 @@ pub fn check(figures: &[Figure]) -> Result<()> {
 }
 
 pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>> {
-    let (home, time) = (tempfile::tempdir()?, Duration::from_secs(seconds.max(MIN_SECONDS)));
+    let home = tempfile::tempdir()?;
+    let time = Duration::from_secs(seconds.max(MIN_SECONDS));
     let node = start(product, home.path())?;
     let visitor = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let attacker = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
@@ -56,7 +57,8 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
         .block_on(async { tokio::time::timeout(Duration::from_secs(120), all_run(node.address)).await })??;
     let mut figures = Vec::new();
     for (name, path) in ATTACKS {
-        let (mut before, mut during) = (Vec::new(), Vec::new());
+        let mut before = Vec::new();
+        let mut during = Vec::new();
         for _ in 0..rounds {
             before.push(visitor.block_on(visit(node.address, time))?);
             let mut attacks = JoinSet::new();
@@ -108,7 +110,9 @@ async fn all_run(address: SocketAddr) -> Result<()> {
 
 /// Asks the neighbours in turn, and gives the p99 in microseconds.
 async fn visit(address: SocketAddr, time: Duration) -> Result<f64> {
-    let (mut client, end, mut took) = (Client::connect(address).await?, Instant::now() + time, Vec::new());
+    let mut client = Client::connect(address).await?;
+    let end = Instant::now() + time;
+    let mut took = Vec::new();
     while Instant::now() < end {
         sleep(PAUSE).await;
         let began = Instant::now();

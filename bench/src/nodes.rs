@@ -18,9 +18,11 @@ const TURN: &str = "/10";
 const PACED: u64 = 30;
 
 pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>> {
-    let (mesh, time) = (Mesh::start(product, 3)?, Duration::from_secs(seconds));
+    let mesh = Mesh::start(product, 3)?;
+    let time = Duration::from_secs(seconds);
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-        let (mut echo, mut turns) = (Echo::start().await?, 0);
+        let mut echo = Echo::start().await?;
+        let mut turns = 0;
         let [mut rates, mut streamed, mut delays, mut trips] = [const { Vec::new() }; 4];
         for _ in 0..rounds {
             let start = Instant::now();
@@ -67,8 +69,8 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
 async fn paced([here, second, third]: [SocketAddr; 3], start: Instant, end: Instant) -> Result<Vec<f64>> {
     let (mut here, mut second, mut third) =
         tokio::try_join!(Client::connect(here), Client::connect(second), Client::connect(third))?;
-    let (mut ticks, mut delays) =
-        (tokio::time::interval_at(start.into(), Duration::from_millis(PACED)), Vec::new());
+    let mut ticks = tokio::time::interval_at(start.into(), Duration::from_millis(PACED));
+    let mut delays = Vec::new();
     while ticks.tick().await < end.into() {
         let began = Instant::now();
         let (written, batch) = here.get(TURN, None).await?;

@@ -34,7 +34,8 @@ impl Figure {
         against: &str,
         limit: &[f64],
     ) -> Self {
-        let (value, limit) = (median(runs), median(limit));
+        let value = median(runs);
+        let limit = median(limit);
         let low = runs.iter().copied().fold(f64::INFINITY, f64::min);
         let high = runs.iter().copied().fold(f64::NEG_INFINITY, f64::max);
         let ratio = value / limit;

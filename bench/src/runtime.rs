@@ -18,7 +18,8 @@ const IDLE_BUDGET: f64 = 100.0;
 
 pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>> {
     let home = tempfile::tempdir()?;
-    let (home, wasm) = (home.path(), product.guest("idle")?);
+    let home = home.path();
+    let wasm = product.guest("idle")?;
     resident(product, home, &wasm, 1)?; // compiles, and caches
     let each =
         (resident(product, home, &wasm, 2 * IDLE)? - resident(product, home, &wasm, IDLE)?) / IDLE as f64;
@@ -55,7 +56,8 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
     }
 
     let wasm = product.guest("wasi-command")?;
-    let (mut ours, mut theirs) = (Vec::new(), Vec::new());
+    let mut ours = Vec::new();
+    let mut theirs = Vec::new();
     for _ in 0..=rounds * 4 {
         ours.push(millis(product.command().arg("run").arg(&wasm).current_dir(home))?);
         theirs.push(millis(Command::new("wasmtime").arg("run").arg(&wasm))?);
@@ -67,7 +69,8 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
 
 /// KiB of a node in which so many modules have begun.
 fn resident(product: &Product, home: &Path, wasm: &Path, count: usize) -> Result<f64> {
-    let (config, log) = (home.join("idle.toml"), home.join("idle.log"));
+    let config = home.join("idle.toml");
+    let log = home.join("idle.log");
     let module = |number| format!("[[module]]\nname = \"idle-{number}\"\npath = {wasm:?}\n");
     std::fs::write(&config, (0..count).map(module).collect::<String>())?;
     std::fs::write(&log, "")?;

@@ -17,7 +17,9 @@ pub fn run(product: &Product, rounds: usize) -> Result<Vec<Figure>> {
         command
     };
     millis(&mut module("one-turn", "kept"))?; // compiles, caches, makes the datastore
-    let (mut bare, mut without, mut with) = (Vec::new(), Vec::new(), Vec::new());
+    let mut bare = Vec::new();
+    let mut without = Vec::new();
+    let mut with = Vec::new();
     for _ in 0..rounds * 4 {
         bare.push(millis(product.command().arg("--version"))?);
         without.push(millis(&mut module("nothing", "unused"))?);

@@ -39,9 +39,12 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
             ("OTEL_BSP_MAX_QUEUE_SIZE", "100000"),
         ]
     };
-    let (off, some, all) = ([("OTEL_SDK_DISABLED", "true")], sampling("0.01"), sampling("1"));
+    let off = [("OTEL_SDK_DISABLED", "true")];
+    let some = sampling("0.01");
+    let all = sampling("1");
 
-    let (wasm, home) = (product.guest("hello")?, tempfile::tempdir()?);
+    let wasm = product.guest("hello")?;
+    let home = tempfile::tempdir()?;
     std::fs::write(home.path().join("policy.toml"), POLICY)?;
     let hello = |name, variables: Variables| start_hello(product, home.path(), &wasm, name, variables);
     let [_, cpu] =
@@ -76,7 +79,8 @@ fn start_hello(
     name: &str,
     variables: Variables,
 ) -> Result<Server> {
-    let (mut command, address) = (product.node(home), free_address()?);
+    let mut command = product.node(home);
+    let address = free_address()?;
     command.arg(wasm).args(["--policy", "policy.toml", "--data", name, "--http", &address.to_string()]);
     Server::start(command.envs(variables.iter().copied()), address, None)
 }
@@ -84,7 +88,8 @@ fn start_hello(
 /// Microseconds for the calls that a request makes while tracing is off. Two builds would differ by less than the noise.
 fn idle_spans() -> f64 {
     const REQUESTS: u32 = 1_000_000;
-    let (request, start) = (hyper::Request::new(()), Instant::now());
+    let request = hyper::Request::new(());
+    let start = Instant::now();
     for _ in 0..REQUESTS {
         let span = black_box(Span::server(black_box(&request), Some("hello")));
         drop(black_box([Span::queue("cpu"), Span::queue("instance")]));
@@ -99,7 +104,8 @@ fn idle_spans() -> f64 {
 /// Microseconds of CPU on all nodes together for a request that writes once.
 fn cpu_of_a_write(mesh: &Mesh, time: Duration) -> Result<f64> {
     let cpu = || mesh.nodes.iter().map(|node| node.process.cpu_micros()).sum::<Result<f64>>();
-    let (addresses, before) = (Vec::from_iter(mesh.nodes.iter().map(|node| node.address)), cpu()?);
+    let addresses = Vec::from_iter(mesh.nodes.iter().map(|node| node.address));
+    let before = cpu()?;
     let requests = load::run(&addresses, "GET /1", time)?;
     Ok((cpu()? - before) / requests as f64)
 }
@@ -117,7 +123,9 @@ fn start_collector() -> Result<String> {
 }
 
 fn discard_exports(stream: TcpStream) -> io::Result<()> {
-    let (mut stream, mut line, mut length) = (BufReader::new(stream), String::new(), 0);
+    let mut stream = BufReader::new(stream);
+    let mut line = String::new();
+    let mut length = 0;
     while stream.read_line(&mut line)? > 0 {
         if let Some(value) = line.strip_prefix("content-length:") {
             length = value.trim().parse().unwrap_or(0);

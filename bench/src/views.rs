@@ -43,7 +43,8 @@ async fn idle(product: &Product) -> Result<Vec<Figure>> {
     let homes = [tempfile::tempdir()?, tempfile::tempdir()?];
     let on = start(product, homes[0].path(), 3, true).await?;
     let off = start(product, homes[1].path(), 3, false).await?;
-    let (on, off) = (&on[0], &off[0]);
+    let on = &on[0];
+    let off = &off[0];
     sleep(LINGER).await;
     let (unwatched, without) = tokio::try_join!(on.bytes_a_second(), off.bytes_a_second())?;
     let memory = on.server.process.anonymous_kib()? - off.server.process.anonymous_kib()?;
@@ -64,7 +65,8 @@ async fn idle(product: &Product) -> Result<Vec<Figure>> {
 async fn loaded(product: &Product, rounds: usize, time: Duration) -> Result<Figure> {
     let home = tempfile::tempdir()?;
     let nodes = start(product, home.path(), 3, true).await?;
-    let (mut watched, mut unwatched) = (Vec::new(), Vec::new());
+    let mut watched = Vec::new();
+    let mut unwatched = Vec::new();
     nodes[0].write_for(time).await?;
     for _ in 0..rounds {
         sleep(LINGER).await;
@@ -100,7 +102,8 @@ async fn divergence(product: &Product, rounds: usize) -> Result<Figure> {
     )?;
     ["replay original n0", "replay original n1", "replay edited n2"].into_iter().try_for_each(numax)?;
 
-    let (nodes, mut took) = (start(product, home, 3, false).await?, Vec::new());
+    let nodes = start(product, home, 3, false).await?;
+    let mut took = Vec::new();
     for _ in 0..rounds {
         // A write keeps the nodes from healing the row.
         Client::connect(nodes[0].server.address).await?.get("/1", None).await?;
@@ -117,7 +120,9 @@ async fn divergence(product: &Product, rounds: usize) -> Result<Figure> {
 
 /// Starts nodes on the datastores `n0`, `n1` and so on, and waits until the first has a link with each.
 async fn start(product: &Product, home: &Path, count: usize, has_dashboard: bool) -> Result<Vec<Node>> {
-    let (guest, mut peers, mut nodes) = (product.guest("turns")?, String::new(), Vec::new());
+    let guest = product.guest("turns")?;
+    let mut peers = String::new();
+    let mut nodes = Vec::new();
     for number in 0..count {
         let [http, api, dashboard, listen] =
             [free_address()?, free_address()?, free_address()?, free_address()?];
@@ -158,7 +163,8 @@ impl Node {
     }
 
     async fn bytes_a_second(&self) -> Result<f64> {
-        let (before, began) = (self.metric("numax_peer_bytes_total").await?, Instant::now());
+        let before = self.metric("numax_peer_bytes_total").await?;
+        let began = Instant::now();
         sleep(Duration::from_secs(20)).await;
         Ok((self.metric("numax_peer_bytes_total").await? - before) / began.elapsed().as_secs_f64())
     }
@@ -175,7 +181,8 @@ impl Node {
 
     /// Returns the operations per second of 32 clients with ten operations per request.
     async fn write_for(&self, time: Duration) -> Result<f64> {
-        let (began, address) = (Instant::now(), self.server.address);
+        let began = Instant::now();
+        let address = self.server.address;
         // The viewers need this thread meanwhile.
         let requests = spawn_blocking(move || load::run(&[address], "GET /10", time)).await??;
         Ok(requests as f64 * 10.0 / began.elapsed().as_secs_f64())

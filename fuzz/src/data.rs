@@ -75,7 +75,8 @@ pub(crate) fn pages() -> Vec<Bytes> {
     let mut core = datastore(2);
     turn(&mut core);
     core.flush(true).unwrap();
-    let (knows, needs) = (VersionVector::default(), VersionVector::default());
+    let knows = VersionVector::default();
+    let needs = VersionVector::default();
     match core.begin_read(
         Read::State(PageRequest { from: Bytes::new(), knows, needs, abridged: false, max_bytes: 1 << 20 }),
         0,

@@ -13,7 +13,8 @@ pub(crate) fn frame(input: Bytes) -> bool {
 
 /// Whatever another node sends, editors receive only valid states.
 fn between_nodes(input: Bytes) {
-    let (now, mut position) = (Instant::now(), 0);
+    let now = Instant::now();
+    let mut position = 0;
     let mut presence = Presence::new(Box::new(Some), now);
     presence.receive(Sender::default(), input, now).unwrap();
     while let Some(message) = presence.read(0, &mut position) {

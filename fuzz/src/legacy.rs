@@ -90,7 +90,9 @@ fn import_and_call(number: usize, name: &str, parameters: &str) -> (String, Stri
         'n' => &[32],
         _ => &[32, 32],
     });
-    let (mut types, mut arguments, mut length) = (String::new(), String::new(), 1);
+    let mut types = String::new();
+    let mut arguments = String::new();
+    let mut length = 1;
     for bits in bits {
         write!(types, " i{bits}").unwrap();
         write!(arguments, " (i{bits}.load offset={length} (local.get $at))").unwrap();

@@ -103,20 +103,24 @@ pub(crate) fn step(input: Bytes) -> bool {
         addresses: vec![],
         began: 0,
     };
-    let (mut cluster, mut core) = (Cluster::new(Config::default(), identity, 1), datastore(1));
+    let mut cluster = Cluster::new(Config::default(), identity, 1);
+    let mut core = datastore(1);
     let mut events =
         VecDeque::from([Event::Start { vector: core.vector(), transfer: None, has_peers: true }]);
     for (link, node) in [(LinkId(0), 2), (LinkId(1), 3)] {
         events.push_back(Event::LinkUp { link, peer: NodeId([node; 32]), dialed: true });
         events.push_back(Event::Frame { link, message: hello(node) });
     }
-    let (mut input, mut now, mut accepted) = (Reader::new(input), Millis(0), true);
+    let mut input = Reader::new(input);
+    let mut now = Millis(0);
+    let mut accepted = true;
     while let (Ok(choice), Ok(frame)) = (input.u8("choice"), input.bytes("frame", usize::MAX)) {
         let link = LinkId((choice % 2).into());
         now = now.plus(50 * u64::from(choice));
         events.extend(decode(frame).map(|message| Event::Frame { link, message }));
         events.push_back(Event::Timer);
-        let (mut effects, mut steps) = (Vec::new(), 0..1_000);
+        let mut effects = Vec::new();
+        let mut steps = 0..1_000;
         while let Some(event) = events.pop_front() {
             assert!(steps.next().is_some(), "it does not come to rest");
             cluster.step(now, event, &mut effects);

@@ -90,7 +90,8 @@ fn run(Fixture { database, expected, .. }: &Fixture, input: &[u8]) -> bool {
     let mut parts = input.split(|byte| *byte == 0);
     let statement = String::from_utf8_lossy(parts.next().unwrap_or_default());
     let parameters = Vec::from_iter(parts.map(parameter));
-    let (query, began) = (Query::new(&statement, &parameters), Instant::now());
+    let query = Query::new(&statement, &parameters);
+    let began = Instant::now();
     let result = database.query(&query, move || began.elapsed() < TIME);
     match &result {
         Ok(answer) => {
@@ -156,7 +157,8 @@ mod tests {
     /// Exchanging whole words gives more statements that compile than changing bytes does.
     #[test]
     fn seeds_with_exchanged_words_do_no_harm() {
-        let (seeds, mut random) = (seeds(), ChaCha8Rng::seed_from_u64(1));
+        let seeds = seeds();
+        let mut random = ChaCha8Rng::seed_from_u64(1);
         let seeds = Vec::from_iter(seeds.iter().map(|seed| Vec::from_iter(seed.split(|byte| *byte == b' '))));
         let all_words = seeds.concat();
         let accepted = (0..2000).filter(|_| {

@@ -7,7 +7,8 @@ use numax_net::{FrameDecoder, FrameError, PeerAddr};
 pub(crate) fn frames(input: Bytes) -> bool {
     let Some((cut, stream)) = input.split_first() else { return false };
     let read = |piece: usize| -> Result<Vec<Bytes>, FrameError> {
-        let (mut decoder, mut frames) = (FrameDecoder::default(), Vec::new());
+        let mut decoder = FrameDecoder::default();
+        let mut frames = Vec::new();
         for piece in stream.chunks(piece) {
             decoder.push(input.slice_ref(piece));
             while let Some(frame) = decoder.next_frame()? {

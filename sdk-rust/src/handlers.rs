@@ -187,7 +187,8 @@ pub fn shutdown<T: Told>(event: &Event, _: &str, f: impl FnOnce() -> T) -> Outco
 
 /// Whether a pattern of topics covers one: `*` stands for a segment, a last `>` for the rest.
 fn matches(pattern: &str, topic: &str) -> bool {
-    let (mut pattern, mut topic) = (pattern.split('.'), topic.split('.'));
+    let mut pattern = pattern.split('.');
+    let mut topic = topic.split('.');
     loop {
         match (pattern.next(), topic.next()) {
             (Some(">"), Some(_)) | (None, None) => return true,

@@ -6,7 +6,8 @@ use numax::{Error, Handlers, List, Map, Place, Range, Result, id, info, local, t
 
 /// Two nodes that have met, and run this module.
 fn pair(handlers: &'static Handlers) -> (Node, Node) {
-    let (a, b) = (Node::new(handlers), Node::new(handlers));
+    let a = Node::new(handlers);
+    let b = Node::new(handlers);
     a.sync(&b);
     (a, b)
 }

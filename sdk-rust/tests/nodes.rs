@@ -46,7 +46,11 @@ fn an_instance_does_not_hear_of_what_it_wrote() {
 
 #[test]
 fn what_was_written_apart_merges() -> Result {
-    let ([a, b], list, map, register, text) = (pair(), List("l"), Map("m"), Register("r"), Doc("d").text());
+    let [a, b] = pair();
+    let list = List("l");
+    let map = Map("m");
+    let register = Register("r");
+    let text = Doc("d").text();
     let gone = a.turn(|| map.set("f", "old").and(text.set("<>")).and(list.insert(Place::Last, "")))?;
     a.cut(&b);
     a.turn(|| list.remove(&gone).and(map.set("f", "new")).and(register.set("chosen")))?;
@@ -66,7 +70,9 @@ fn what_was_written_apart_merges() -> Result {
 
 #[test]
 fn there_is_always_room_between_two() -> Result {
-    let (nodes, text, mut wanted) = (pair(), Doc("d").text(), String::new());
+    let nodes = pair();
+    let text = Doc("d").text();
+    let mut wanted = String::new();
     for (n, letter) in ('a'..='z').cycle().take(200).enumerate() {
         let at = [0, n, n / 2, n / 2, n * 7 / 11][n % 5];
         wanted.insert(at, letter);

@@ -124,8 +124,9 @@ fn a_body_has_a_limit_and_a_large_one_ends_the_turn() {
 
 #[test]
 fn at_sets_the_clock_and_ids_increase() {
-    let (node, then, step) =
-        (Node::new(&HANDLERS), UNIX_EPOCH + Duration::from_secs(1_893_456_000), Duration::from_millis(1));
+    let node = Node::new(&HANDLERS);
+    let then = UNIX_EPOCH + Duration::from_secs(1_893_456_000);
+    let step = Duration::from_millis(1);
     node.at(then);
     let ids = Vec::from_iter((0..70_000).map(|_| id()));
     assert!(ids.windows(2).all(|pair| pair[0] < pair[1] && pair[0][16..] != pair[1][16..]));
@@ -139,7 +140,8 @@ fn at_sets_the_clock_and_ids_increase() {
 
 #[test]
 fn a_node_has_its_own_settings_and_a_client_its_address() {
-    let (green, plain) = (Node::with_env(&HANDLERS, &[("TEA", "green")]), Node::new(&HANDLERS));
+    let green = Node::with_env(&HANDLERS, &[("TEA", "green")]);
+    let plain = Node::new(&HANDLERS);
     assert_eq!(green.http("GET", "/about", "").1, r#"Some("green") Some(127.0.0.1)"#);
     assert_eq!(plain.http("GET", "/about", "").1, "None Some(127.0.0.1)");
     assert_eq!(info::client_address(), None);

@@ -19,7 +19,8 @@ type ItemPath = Vec<String>;
 /// Collects the paths in `code`, as if each were relative to `base`. The lexer has dropped comments, and a string is one token.
 fn collect_paths(code: TokenStream, base: &[String], paths: &mut BTreeSet<ItemPath>) {
     let tokens = Vec::from_iter(code);
-    let (mut rest, mut path) = (&tokens[..], base.to_vec());
+    let mut rest = &tokens[..];
+    let mut path = base.to_vec();
     while let [first, after @ ..] = rest {
         rest = after;
         match (first, after) {
@@ -69,7 +70,8 @@ fn cyclic_imports(files: &[(PathBuf, String)]) -> Vec<String> {
         imports.insert(module, BTreeSet::from_iter(unrelated));
     }
     let reaches = |from: &ItemPath, to: &ItemPath| {
-        let (mut seen, mut next) = (BTreeSet::<&ItemPath>::new(), vec![from]);
+        let mut seen = BTreeSet::<&ItemPath>::new();
+        let mut next = vec![from];
         while let Some(module) = next.pop() {
             next.extend(imports[module].iter().copied().filter(|other| seen.insert(*other)));
         }

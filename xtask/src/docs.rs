@@ -81,7 +81,8 @@ fn npm() -> Command {
 /// Installs the packages, once for each version of the lock file. They include the newer Node.js that Astro needs.
 fn install() -> Result<()> {
     let site = shell::root().join(SITE);
-    let (lock, stamp) = (fs::read(site.join("package-lock.json"))?, site.join("node_modules/.installed"));
+    let lock = fs::read(site.join("package-lock.json"))?;
+    let stamp = site.join("node_modules/.installed");
     if fs::read(&stamp).is_ok_and(|installed| installed == lock) {
         return Ok(());
     }

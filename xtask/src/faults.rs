@@ -79,7 +79,9 @@ pub fn run(options: &Options) -> Result<()> {
     let numax = options.program.as_ref().map_or_else(|| shell::step("build numax", setup::numax), given)?;
     let root = options.checkout.as_ref().map_or_else(|| Ok(shell::root()), given)?;
 
-    let (mut jobs, mut runs, copies) = (Vec::new(), Vec::new(), tempfile::tempdir()?);
+    let mut jobs = Vec::new();
+    let mut runs = Vec::new();
+    let copies = tempfile::tempdir()?;
     let mut receivers = Vec::new();
     for (folder, verdict) in apps {
         let mut app = folder.rsplit('/').next().unwrap_or(folder).to_owned();
@@ -128,7 +130,8 @@ fn copy_project(project: &Path, copy: &Path, has_locks: bool) -> Result<()> {
     fs::create_dir_all(copy)?;
     for entry in fs::read_dir(project)? {
         let entry = entry?;
-        let (from, to) = (entry.path(), copy.join(entry.file_name()));
+        let from = entry.path();
+        let to = copy.join(entry.file_name());
         if from.ends_with("src") || from.ends_with("public") {
             copy_project(&from, &to, has_locks)?;
         } else if entry.file_type()?.is_file() {

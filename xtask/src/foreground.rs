@@ -18,7 +18,8 @@ impl Foreground {
     /// Starts it.
     pub fn start(command: &mut Command) -> Result<Self> {
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
-        let (stderr, (say, lines)) = (child.stderr.take().context("no standard error")?, channel());
+        let stderr = child.stderr.take().context("no standard error")?;
+        let (say, lines) = channel();
         std::thread::spawn(move || {
             BufReader::new(stderr).lines().map_while(Result::ok).try_for_each(|line| say.send(line))
         });

@@ -41,7 +41,8 @@ pub fn run(options: &Options) -> Result<()> {
     let home = tempfile::Builder::new().prefix("numax-bench-").tempdir()?;
     let home = home.path();
     dist::pack(&dist::program(options.program.as_deref())?, &home.join("dist"))?;
-    let (url, began) = (mirror::serve(home.join("dist"))?, Instant::now());
+    let url = mirror::serve(home.join("dist"))?;
+    let began = Instant::now();
     let numax = mirror::install(home, &url)?;
     row("", "install line → numax --version", began.elapsed(), Some(10.0));
     for language in Language::available() {
@@ -109,7 +110,8 @@ impl Author<'_> {
         let (mut dev, url) = develop(&project, "numax new → page, another project", 10.0)?;
 
         let folder = self.home.join(&project);
-        let (code, page) = (fs::read_to_string(folder.join(source))?, folder.join("public/index.html"));
+        let code = fs::read_to_string(folder.join(source))?;
+        let page = folder.join("public/index.html");
         let edit = median(options.rounds, |round| {
             // Each version keeps its items under another key, so an answer without the last item is the new version's.
             client(PATIENCE).put(format!("{url}/items/old")).send_empty()?;
@@ -123,7 +125,8 @@ impl Author<'_> {
             _ => row(name, "edit of code → page", edit, Some(1.0)),
         }
         let edit = median(options.rounds, |round| {
-            let (text, began) = (format!("edit {round}"), Instant::now());
+            let text = format!("edit {round}");
+            let began = Instant::now();
             fs::write(&page, &text)?;
             dev.says("served")?;
             expect(&url, &text).map(|()| began.elapsed())
@@ -149,12 +152,17 @@ impl Author<'_> {
 
     /// Reloads the language's example while clients count visits.
     fn reloads(&self, count: u32) -> Result<()> {
-        let (name, example) = (self.language.name(), shell::root().join(self.language.example()));
+        let name = self.language.name();
+        let example = shell::root().join(self.language.example());
         let wasm = shell::output(self.numax(&["build", "--quiet"]).arg(&example))?;
         let module = example.file_name().unwrap_or_default();
-        let ((_node, url), stop, began) = (self.node(&wasm)?, AtomicBool::new(false), Instant::now());
+        let (_node, url) = self.node(&wasm)?;
+        let stop = AtomicBool::new(false);
+        let began = Instant::now();
         let visit = || {
-            let (client, mut good, mut failed) = (client(PATIENCE), 0_u64, 0_u64);
+            let client = client(PATIENCE);
+            let mut good = 0_u64;
+            let mut failed = 0_u64;
             while !stop.load(Ordering::Relaxed) {
                 let answer = client.post(format!("{url}/visits")).send_empty();
                 match answer

@@ -74,7 +74,8 @@ impl Job {
         let mut child = self.command.spawn().with_context(|| format!("cannot start {}", self.name))?;
 
         let text = |line: &[u8]| String::from_utf8_lossy(line).trim_end().to_owned();
-        let (mut lines, mut line) = (Vec::new(), Vec::new());
+        let mut lines = Vec::new();
+        let mut line = Vec::new();
         let status = loop {
             let status = child.try_wait()?;
             while reader.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {

@@ -146,7 +146,8 @@ impl Lint<'_> {
         let done = tool.current_dir(self.root).output().with_context(|| format!("cannot start {name}"))?;
         let output = String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).into_owned();
         // tsc also reports the exempt files that a checked one imports, as `FILE(LINE,COLUMN): …` with indented details.
-        let (mut shown, mut exempt) = (String::new(), false);
+        let mut shown = String::new();
+        let mut exempt = false;
         for line in output.split_inclusive('\n') {
             if !line.starts_with(' ') {
                 exempt =
@@ -214,8 +215,8 @@ mod tests {
 
     #[test]
     fn each_tool_reports_new_files_and_type_checkers_skip_tests() {
-        let (python, javascript) =
-            ("import os\ndef f(x): return x\n", "debugger;\nexport const f = (x) => x;\n");
+        let python = "import os\ndef f(x): return x\n";
+        let javascript = "debugger;\nexport const f = (x) => x;\n";
         let cases: [(Language, &str, &str, &[&str]); 9] = [
             (Python, "new.py", python, &["ruff", "mypy"]),
             (Python, "test_it.py", python, &["ruff"]),

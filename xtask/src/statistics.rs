@@ -26,7 +26,8 @@ pub fn p99(values: &[f64]) -> f64 {
 
 /// A confidence interval for the median of 8 to 1,000 independent values, from the sign test. Fewer have none.
 pub fn median_interval(values: &[f64]) -> Option<(f64, f64)> {
-    let (sorted, count) = (sorted(values), values.len());
+    let sorted = sorted(values);
+    let count = values.len();
     // The number of values below the true median is binomial, with p = 1/2.
     let mut probability = 0.5_f64.powf(count as f64);
     let mut tail = 0.0;

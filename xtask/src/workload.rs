@@ -63,7 +63,8 @@ impl Workload {
 
     /// Writes to all nodes as fast as possible. Returns operations per second, counted until every node has them all.
     pub fn throughput(&mut self, duration: Duration) -> Result<f64> {
-        let (start, request) = (Instant::now(), format!("GET /{OPERATIONS}"));
+        let start = Instant::now();
+        let request = format!("GET /{OPERATIONS}");
         let writes = load::run(&Vec::from_iter(self.nodes.iter().map(|node| node.http)), &request, duration)?;
         self.writes += writes;
         self.wait_for_replication()?;

@@ -31,7 +31,8 @@ pub fn run(settings: &Settings, engine: Engine) -> Result<Vec<Figure>> {
 fn one(settings: &Settings, engine: Engine, durability: Durability, writers: usize) -> Result<Vec<Figure>> {
     let subject =
         Subject { engine: engine.to_string(), durability: durability.config_name(), keys: KEYS, writers };
-    let (mut runs, mut limits): (Vec<Run>, Vec<f64>) = (Vec::new(), Vec::new());
+    let mut runs: Vec<Run> = Vec::new();
+    let mut limits: Vec<f64> = Vec::new();
     for _ in 0..settings.rounds {
         let dir = tempfile::tempdir_in(&settings.dir)?;
         let config = load::config(&dir.path().join("data"), engine, durability);

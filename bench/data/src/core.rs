@@ -16,7 +16,9 @@ const GROUP: usize = 128;
 /// The figures. No engine takes part: rows stay in memory.
 pub fn run(settings: &Settings) -> Result<Vec<Figure>> {
     let subject = |writers| Subject { engine: "-".to_string(), durability: "interval", keys: KEYS, writers };
-    let (mut drafts, mut commits, mut remote) = (Vec::new(), Vec::new(), Vec::new());
+    let mut drafts = Vec::new();
+    let mut commits = Vec::new();
+    let mut remote = Vec::new();
     for _ in 0..settings.rounds {
         let dir = tempfile::tempdir_in(&settings.dir)?;
         let (draft, commit) = local(&dir.path().join("local"), settings.batches)?;
@@ -32,7 +34,8 @@ pub fn run(settings: &Settings) -> Result<Vec<Figure>> {
 }
 
 fn open(dir: &Path) -> Result<Core> {
-    let (disk, rows) = (Arc::new(FsDisk::open(dir)?), Arc::new(MemGenerations::new()));
+    let disk = Arc::new(FsDisk::open(dir)?);
+    let rows = Arc::new(MemGenerations::new());
     Ok(Core::open(CoreConfig::new(load::NODE), disk, rows, 1_700_000_000_000)?)
 }
 
@@ -42,7 +45,9 @@ fn local(dir: &Path, count: u64) -> Result<(f64, f64)> {
     let mut draft = Draft::new(core.reader(), 1);
     draft.load_inline(true);
     let mut random = load::Random::new(5);
-    let (mut drafting, mut committing, mut done) = (0.0, 0.0, 0);
+    let mut drafting = 0.0;
+    let mut committing = 0.0;
+    let mut done = 0;
     while done < count {
         let begin = machine::thread_seconds();
         let mut requests = Vec::with_capacity(GROUP);
@@ -67,7 +72,8 @@ fn local(dir: &Path, count: u64) -> Result<(f64, f64)> {
 /// Batches of three peers that depend on each other: microseconds for each.
 fn peers(dir: &Path, count: u64) -> Result<f64> {
     let mut core = open(dir)?;
-    let (calls, mut seconds) = (ingest::batches(count, 3)?, 0.0);
+    let calls = ingest::batches(count, 3)?;
+    let mut seconds = 0.0;
     for call in calls {
         let begin = machine::thread_seconds();
         let outcome = core.run_group(vec![Request::Peer(Ask::Ingest(call))], 1_700_000_000_000);

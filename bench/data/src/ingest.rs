@@ -31,7 +31,8 @@ pub fn run(settings: &Settings, engine: Engine) -> Result<Vec<Figure>> {
             writers: peers as usize,
         };
         let calls = batches(settings.batches, peers)?;
-        let (mut rates, mut cpu) = (Vec::new(), Vec::new());
+        let mut rates = Vec::new();
+        let mut cpu = Vec::new();
         for _ in 0..settings.rounds {
             let dir = tempfile::tempdir_in(&settings.dir)?;
             let config = load::config(&dir.path().join("data"), engine, durability);
@@ -51,7 +52,8 @@ pub fn run(settings: &Settings, engine: Engine) -> Result<Vec<Figure>> {
 
 async fn apply(replica: Replica, calls: Vec<Vec<Bytes>>) -> Result<(f64, f64)> {
     let total: usize = calls.iter().map(Vec::len).sum();
-    let (cpu, begin) = (machine::cpu_seconds()?, Instant::now());
+    let cpu = machine::cpu_seconds()?;
+    let begin = Instant::now();
     let mut under_way = FuturesOrdered::new();
     let mut applied = 0;
     for call in calls {
@@ -66,7 +68,8 @@ async fn apply(replica: Replica, calls: Vec<Vec<Bytes>>) -> Result<(f64, f64)> {
         applied += count(done)?;
     }
     ensure!(applied == total, "{applied} of {total} batches were applied");
-    let (seconds, cpu) = (begin.elapsed().as_secs_f64(), machine::cpu_seconds()? - cpu);
+    let seconds = begin.elapsed().as_secs_f64();
+    let cpu = machine::cpu_seconds()? - cpu;
     drop(under_way);
     replica.shutdown().await.map_err(anyhow::Error::msg)?;
     Ok((total as f64 / seconds, cpu * 1e6 / total as f64))

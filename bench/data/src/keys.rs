@@ -51,7 +51,9 @@ pub fn run(settings: &Settings, engine: Engine) -> Result<Vec<Figure>> {
     let data = dir.path().join("data");
     let step = |step| child(settings, engine, step, &data);
     let filled = step(Step::Fill)?;
-    let (mut engines, mut opens, mut memory) = (Vec::new(), Vec::new(), Vec::new());
+    let mut engines = Vec::new();
+    let mut opens = Vec::new();
+    let mut memory = Vec::new();
     for _ in 0..settings.rounds {
         engines.push(step(Step::Engine)?.ms);
         let open = step(Step::Open)?;
@@ -59,13 +61,16 @@ pub fn run(settings: &Settings, engine: Engine) -> Result<Vec<Figure>> {
         memory.push(open.memory);
     }
     let own = opens.iter().zip(&engines).map(|(open, engine)| (open - engine).max(0.0)).collect();
-    let (mut killed, mut killed_engine) = (Vec::new(), Vec::new());
+    let mut killed = Vec::new();
+    let mut killed_engine = Vec::new();
     for _ in 0..settings.rounds {
         step(Step::Die)?;
         killed_engine.push(step(Step::Engine)?.ms);
         killed.push(step(Step::Open)?.ms);
     }
-    let (mut rebuilds, mut reads, mut log) = (Vec::new(), Vec::new(), 0);
+    let mut rebuilds = Vec::new();
+    let mut reads = Vec::new();
+    let mut log = 0;
     for _ in 0..settings.rounds {
         std::fs::remove_dir_all(data.join("rows"))?;
         let (seconds, bytes) = raw::read_all(&data.join("log"))?;

@@ -104,12 +104,15 @@ pub async fn run(replica: Replica, writers: usize, keys: u64, time: Duration) ->
     fill(&replica, keys, None).await?;
     let stop = Arc::new(AtomicBool::new(false));
     let before = stats(&replica).await?;
-    let (cpu, written, begin) = (machine::cpu_seconds()?, machine::written_bytes()?, Instant::now());
+    let cpu = machine::cpu_seconds()?;
+    let written = machine::written_bytes()?;
+    let begin = Instant::now();
     let writing = tokio::spawn(until(replica.clone(), writers, keys, stop.clone()));
     tokio::time::sleep(time).await;
     stop.store(true, Relaxed);
     let waits = writing.await??;
-    let (seconds, cpu) = (begin.elapsed().as_secs_f64(), machine::cpu_seconds()? - cpu);
+    let seconds = begin.elapsed().as_secs_f64();
+    let cpu = machine::cpu_seconds()? - cpu;
     let after = stats(&replica).await?;
     replica.shutdown().await.map_err(anyhow::Error::msg)?;
     let at = |part: f64| quantile(&waits, part);

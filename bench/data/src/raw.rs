@@ -11,7 +11,8 @@ pub fn append(dir: &Path, bytes: usize, sync: bool, time: Duration) -> Result<f6
     let path = dir.join("raw");
     let mut file = File::create(&path)?;
     let piece = vec![7; bytes];
-    let (begin, mut count) = (Instant::now(), 0_u64);
+    let begin = Instant::now();
+    let mut count = 0_u64;
     while begin.elapsed() < time {
         file.write_all(&piece)?;
         if sync {
@@ -26,7 +27,8 @@ pub fn append(dir: &Path, bytes: usize, sync: bool, time: Duration) -> Result<f6
 
 /// Reads all files of a directory from their beginning to their end; answers the seconds and bytes it took.
 pub fn read_all(dir: &Path) -> Result<(f64, u64)> {
-    let (begin, mut total) = (Instant::now(), 0);
+    let begin = Instant::now();
+    let mut total = 0;
     let mut buffer = vec![0; 1 << 20];
     for entry in std::fs::read_dir(dir)? {
         let file = File::open(entry?.path())?;

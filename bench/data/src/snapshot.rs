@@ -36,7 +36,8 @@ pub fn run(settings: &Settings, engine: Engine) -> Result<Vec<Figure>> {
     settings.runtime.block_on(fill(&replica, keys))?;
 
     let folder = Repository::folder(at("snapshots"));
-    let (mut made, mut creates) = (None, Vec::new());
+    let mut made = None;
+    let mut creates = Vec::new();
     for _ in 0..settings.rounds {
         // The last is put back below; the disk holds one at a time.
         folder.prune(0, None)?;
@@ -53,7 +54,9 @@ pub fn run(settings: &Settings, engine: Engine) -> Result<Vec<Figure>> {
     fs::remove_dir_all(at("data"))?;
 
     let options = RestoreOptions { node, engine: Some(engine), cluster: None, other_cluster: false };
-    let (mut restores, mut copies, mut ratios) = (Vec::new(), Vec::new(), Vec::new());
+    let mut restores = Vec::new();
+    let mut copies = Vec::new();
+    let mut ratios = Vec::new();
     for round in 0..settings.rounds {
         let restore = || timed(|| Ok(made.restore(&at("restored"), &options, &quiet)?));
         let copy = || timed(|| copy(made.path().context("a folder")?, &at("copied")));
@@ -75,7 +78,8 @@ pub fn run(settings: &Settings, engine: Engine) -> Result<Vec<Figure>> {
         fs::remove_dir_all(at("copied"))?;
     }
     let megabytes = made.manifest().bytes() as f64 / 1e6;
-    let (file, elsewhere) = (at("export.numaxpak"), Repository::folder(at("imported")));
+    let file = at("export.numaxpak");
+    let elsewhere = Repository::folder(at("imported"));
     let (packed, export) = timed(|| Ok(made.export(&file, dir.path(), &quiet)?))?;
     let (_, import) = timed(|| Ok(elsewhere.import(&file, None, &quiet)?))?;
     let figure = |what: &str, unit, runs| Figure::new(what, &subject, unit, runs);

@@ -32,8 +32,11 @@ pub fn run(settings: &Settings) -> Result<Vec<Figure>> {
     let subject = Subject { engine: "-".to_string(), durability: "interval", keys: 1, writers: 1 };
     let mut figures = Vec::new();
     for at_once in AT_ONCE {
-        let (mut ours, mut plain, mut ratios) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut open, mut load) = (Vec::new(), Vec::new());
+        let mut ours = Vec::new();
+        let mut plain = Vec::new();
+        let mut ratios = Vec::new();
+        let mut open = Vec::new();
+        let mut load = Vec::new();
         for _ in 0..settings.rounds {
             let dir = tempfile::tempdir_in(&settings.dir)?;
             let yrs = trace.through_yrs(at_once)?;
@@ -199,7 +202,8 @@ fn document() -> (Doc, TextRef) {
 }
 
 fn open(dir: &Path, rows: &MemGenerations) -> Result<Core> {
-    let (config, disk) = (CoreConfig::new(load::NODE), Arc::new(FsDisk::open(dir)?));
+    let config = CoreConfig::new(load::NODE);
+    let disk = Arc::new(FsDisk::open(dir)?);
     Ok(Core::open(config, disk, Arc::new(rows.clone()), NOW)?)
 }
 

@@ -47,7 +47,8 @@ pub fn run(
     seconds: u64,
 ) -> Result<Vec<Figure>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let (wasm, mut figures) = (product.guest("jobs")?, Vec::new());
+    let wasm = product.guest("jobs")?;
+    let mut figures = Vec::new();
     for durability in ["interval", "fsync"] {
         figures.extend(runtime.block_on(beside_graphile(product, &wasm, durability, rounds))?);
     }
@@ -77,13 +78,16 @@ async fn beside_graphile(
             drain(side, JOBS, runs).await?;
         }
     }
-    let ([ours, plain, batched], mut figures) = (all, Vec::new());
+    let [ours, plain, batched] = all;
+    let mut figures = Vec::new();
     for (name, peer) in [("graphile-worker", plain), ("graphile-worker with batching", batched)] {
-        let (rate, cpu) = (format!("empty jobs, {durability}"), format!("empty jobs, {durability}: CPU"));
+        let rate = format!("empty jobs, {durability}");
+        let cpu = format!("empty jobs, {durability}: CPU");
         figures.push(Figure::new(GROUP, &rate, "job/s", &ours.per_second, name, &peer.per_second));
         figures.push(Figure::new(GROUP, &cpu, "us/job", &ours.cpu_micros_each, name, &peer.cpu_micros_each));
     }
-    let (ours, peer) = (start_delay_ms(&sides[0]).await?, start_delay_ms(&sides[1]).await?);
+    let ours = start_delay_ms(&sides[0]).await?;
+    let peer = start_delay_ms(&sides[1]).await?;
     let what = format!("from enqueue to start when idle, {durability}: p99");
     figures.push(Figure::new(GROUP, &what, "ms", &[ours], "graphile-worker; target 10 ms", &[peer]));
     Ok(figures)
@@ -93,7 +97,8 @@ async fn beside_graphile(
 async fn drain(side: &Side, count: u64, runs: &mut Runs) -> Result<()> {
     enqueue(side, "add", count).await?;
     timeout(TIMEOUT, side.prepare(count)).await.context("the jobs were not stored in time")??;
-    let (cpu, start) = (side.cpu_micros()?, Instant::now());
+    let cpu = side.cpu_micros()?;
+    let start = Instant::now();
     side.resume().await?;
     timeout(TIMEOUT, side.drained()).await.context("the jobs did not finish in time")??;
     runs.per_second.push(count as f64 / start.elapsed().as_secs_f64());
@@ -128,7 +133,8 @@ async fn start_delay_ms(side: &Side) -> Result<f64> {
 async fn at_scale(product: &Product, wasm: &Path) -> Result<Vec<Figure>> {
     eprintln!("jobs: ten times the jobs, and {DELAYED_JOBS} delayed jobs");
     let node = Side::numax(product, wasm, "interval").await?;
-    let (mut few, mut many) = (Runs::default(), Runs::default());
+    let mut few = Runs::default();
+    let mut many = Runs::default();
     drain(&node, JOBS / 5, &mut Runs::default()).await?;
     for _ in 0..3 {
         drain(&node, 2 * JOBS, &mut few).await?;
@@ -140,10 +146,12 @@ async fn at_scale(product: &Product, wasm: &Path) -> Result<Vec<Figure>> {
 
     let node = Side::numax(product, wasm, "interval").await?;
     node.resume().await?;
-    let (empty_cpu, empty_mib) = (idle_percent(&node).await?, node.anonymous_kib()? / 1024.0);
+    let empty_cpu = idle_percent(&node).await?;
+    let empty_mib = node.anonymous_kib()? / 1024.0;
     enqueue(&node, "delay", DELAYED_JOBS).await?;
     timeout(TIMEOUT, node.prepare(DELAYED_JOBS)).await.context("the jobs were not stored in time")??;
-    let (full_cpu, full_mib) = (idle_percent(&node).await?, node.anonymous_kib()? / 1024.0);
+    let full_cpu = idle_percent(&node).await?;
+    let full_mib = node.anonymous_kib()? / 1024.0;
     let against = "20,000 jobs; target 12";
     Ok(vec![
         Figure::new(GROUP, "draining 200,000 jobs", "s", &[many_seconds], against, &[few_seconds]),
@@ -181,9 +189,11 @@ fn without_queues(
     rounds: usize,
     seconds: u64,
 ) -> Result<Vec<Figure>> {
-    let (wasm, home) = (product.guest("claims")?, tempfile::tempdir()?);
+    let wasm = product.guest("claims")?;
+    let home = tempfile::tempdir()?;
     let start = |program: &Product, data: &str| {
-        let (mut command, address) = (program.node(home.path()), free_address()?);
+        let mut command = program.node(home.path());
+        let address = free_address()?;
         command.arg(&wasm).args(["--data", data, "--http", &address.to_string()]);
         Server::start(&mut command, address, None)
     };
@@ -191,7 +201,8 @@ fn without_queues(
     let mut all = [(); 2].map(|()| Runs::default());
     for _ in 0..rounds {
         for (node, runs) in nodes.iter().zip(&mut all) {
-            let (cpu, began) = (node.process.cpu_micros()?, Instant::now());
+            let cpu = node.process.cpu_micros()?;
+            let began = Instant::now();
             let time = Duration::from_secs(seconds);
             let requests = numax_harness::load::run(&[node.address], "GET /write/one", time)? as f64;
             runs.per_second.push(requests / began.elapsed().as_secs_f64());

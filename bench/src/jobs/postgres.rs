@@ -38,7 +38,8 @@ impl Postgres {
         let init = ["--pgdata=data", "--username=bench", "--auth=scram-sha-256", "--pwfile=password"];
         run(programs.command("initdb").args(init).args(["--no-locale", "--encoding=UTF8", "--no-sync"]))?;
 
-        let (port, log) = (free_address()?.port().to_string(), programs.home.path().join("log"));
+        let port = free_address()?.port().to_string();
+        let log = programs.home.path().join("log");
         let mut command = programs.command("postgres");
         command.args(["-D", "data", "-h", "127.0.0.1", "-p", &port, "--unix_socket_directories="]);
         command.arg(format!("--synchronous_commit={sync_commits}")).arg("--wal_writer_delay=100ms");
@@ -51,7 +52,8 @@ impl Postgres {
 
     /// The CPU time of the server and of its child processes, also those that have ended, in microseconds.
     pub fn cpu_micros(&self) -> Result<f64> {
-        let (server, mut ticks) = (self.server.0.id().to_string(), 0);
+        let server = self.server.0.id().to_string();
+        let mut ticks = 0;
         for entry in fs::read_dir("/proc")? {
             let entry = entry?;
             let Ok(stat) = fs::read_to_string(entry.path().join("stat")) else { continue };

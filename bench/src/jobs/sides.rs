@@ -34,7 +34,9 @@ enum Kind {
 impl Side {
     /// `durability` is `fsync` or `interval`.
     pub async fn numax(product: &Product, wasm: &Path, durability: &str) -> Result<Self> {
-        let (home, address, api) = (tempfile::tempdir()?, free_address()?, free_address()?);
+        let home = tempfile::tempdir()?;
+        let address = free_address()?;
+        let api = free_address()?;
         let mut command = product.node(home.path());
         command.arg(wasm).args(["--data", "n0", "--durability", durability]).env("NX_API_TOKEN", TOKEN);
         command.args(["--http", &address.to_string(), "--api-listen", &api.to_string()]);
@@ -57,7 +59,9 @@ impl Side {
             );
         }
         let database = Postgres::start(durability == "fsync")?;
-        let (home, address, mut node) = (tempfile::tempdir()?, free_address()?, Command::new("node"));
+        let home = tempfile::tempdir()?;
+        let address = free_address()?;
+        let mut node = Command::new("node");
         node.arg(folder.join("server.js")).args([&address.port().to_string(), CONCURRENCY, mode]);
         node.env("DATABASE_URL", &database.url).env("NODE_ENV", "production");
         let server = Server::start(&mut node, address, Some(&home.path().join("log")))?;

@@ -19,7 +19,8 @@ pub struct Line {
 impl Line {
     /// Puts the line between all nodes of a relay.
     pub fn install(self, relay: &Relay) {
-        let (mut free_at, mut packets) = ([Instant::now(); 2], 0);
+        let mut free_at = [Instant::now(); 2];
+        let mut packets = 0;
         relay.shape(move |from, to, length| {
             packets += 1;
             self.transit(
@@ -50,7 +51,8 @@ mod tests {
     #[test]
     fn a_burst_fills_the_queue_and_a_lost_packet_still_takes_its_time() {
         let line = Line { megabits: 8, round_trip: Duration::from_millis(2), loss_per_mille: 10 };
-        let (now, mut free_at) = (Instant::now(), Instant::now() - Duration::from_secs(1));
+        let now = Instant::now();
+        let mut free_at = Instant::now() - Duration::from_secs(1);
         let times =
             [10, 9, 10, 10].map(|random| line.transit(&mut free_at, now, 1000 - HEADER_BYTES, random));
         assert_eq!(times, [Some(2), None, Some(4), None].map(|ms| ms.map(Duration::from_millis)));

@@ -22,7 +22,8 @@ const PAUSE: Duration = Duration::from_millis(100);
 const RELEASE_BYTES: u64 = 16_000_000;
 
 pub fn run(product: &Product) -> Result<Vec<Figure>> {
-    let (runtime, mut figures) = (runtime()?, Vec::new());
+    let runtime = runtime()?;
+    let mut figures = Vec::new();
     for (label, loss_per_mille, control) in
         [("", 0, "cubic"), (", 1 % loss", 10, "cubic"), (", 1 % loss, bbr", 10, "bbr")]
     {

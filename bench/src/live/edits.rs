@@ -14,10 +14,12 @@ const KEYS_PER_SECOND: u32 = 5;
 pub fn run(product: &Product, rounds: usize, seconds: u64, documents: usize) -> Result<Vec<Figure>> {
     numax_os::process::raise_open_files();
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-        let (mesh, peer) = (start(product, 1).await?, start_peer()?);
+        let mesh = start(product, 1).await?;
+        let peer = start_peer()?;
         let mut ours = Editors::connect(&mesh.nodes[0], documents).await?;
         let mut theirs = Editors::connect(&peer, documents).await?;
-        let (mut measured, mut reference) = (Vec::new(), Vec::new());
+        let mut measured = Vec::new();
+        let mut reference = Vec::new();
         for _ in 0..rounds {
             measured.push(ours.cpu_per_edit(seconds).await?);
             reference.push(theirs.cpu_per_edit(seconds).await?);
@@ -36,7 +38,8 @@ struct Editors<'a> {
 
 impl<'a> Editors<'a> {
     async fn connect(server: &'a Server, documents: usize) -> Result<Self> {
-        let (mut clients, mut typists) = (Clients::new(), Vec::new());
+        let mut clients = Clients::new();
+        let mut typists = Vec::new();
         for path in (0..documents).map(|number| format!("/doc/{number}")) {
             ensure!(clients.listen(server.address, &path).await?, "the server is full; raise `ulimit -n`");
             typists.push(clients.typist(server.address, &path).await?);
@@ -49,7 +52,8 @@ impl<'a> Editors<'a> {
         let documents = self.typists.len();
         let rate = KEYS_PER_SECOND * documents as u32;
         let edits = rate as usize * seconds as usize;
-        let (cpu, mut ticks) = (self.server.process.cpu_micros()?, interval(Duration::from_secs(1) / rate));
+        let cpu = self.server.process.cpu_micros()?;
+        let mut ticks = interval(Duration::from_secs(1) / rate);
         for edit in 0..edits {
             ticks.tick().await;
             self.typists[edit % documents].press_key().await?;

@@ -7,7 +7,8 @@ use numax_harness::free_address;
 use std::process::Command;
 
 pub fn run(product: &Product, rounds: usize) -> Result<Vec<Figure>> {
-    let (home, mut script) = (tempfile::tempdir()?, Command::new("node"));
+    let home = tempfile::tempdir()?;
+    let mut script = Command::new("node");
     script.arg(super::yjs_folder()?.join("join.mjs")).arg(product.command().get_program());
     script.args(["data".to_owned(), free_address()?.to_string(), rounds.to_string()]);
     let output = script.current_dir(&home).env("XDG_DATA_HOME", home.path()).output()?;

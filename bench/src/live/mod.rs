@@ -68,7 +68,8 @@ pub fn run(product: &Product, rounds: usize, connections: usize) -> Result<Vec<F
 
 /// Starts nodes, and waits until each serves the module.
 async fn start(product: &Product, count: usize) -> Result<Mesh> {
-    let (mesh, began) = (Mesh::with_guest(product, "live", count)?, Instant::now());
+    let mesh = Mesh::with_guest(product, "live", count)?;
+    let began = Instant::now();
     for node in &mesh.nodes {
         while !Clients::new().listen(node.address, "/feed").await? {
             ensure!(began.elapsed() < Duration::from_secs(120), "the module does not start");
@@ -91,7 +92,8 @@ fn yjs_folder() -> Result<PathBuf> {
 
 fn start_peer() -> Result<Server> {
     let script = yjs_folder()?.join("node_modules/y-websocket/bin/server.cjs");
-    let (mut node, address) = (Command::new("node"), free_address()?);
+    let mut node = Command::new("node");
+    let address = free_address()?;
     Server::start(
         node.arg(script).env("HOST", "127.0.0.1").env("PORT", address.port().to_string()),
         address,
@@ -100,7 +102,8 @@ fn start_peer() -> Result<Server> {
 }
 
 async fn crowd(server: &Server, path: &str, wanted: usize, rounds: usize) -> Result<Crowd> {
-    let (mut clients, mut count) = (Clients::new(), 0);
+    let mut clients = Clients::new();
+    let mut count = 0;
     let mut typist = clients.typist(server.address, "/doc/all").await?;
     let memory = server.process.anonymous_kib()?;
     while count < wanted && clients.listen(server.address, path).await? {
@@ -109,7 +112,8 @@ async fn crowd(server: &Server, path: &str, wanted: usize, rounds: usize) -> Res
     let cpu = server.process.cpu_micros()?;
     sleep(IDLE_TIME).await;
     let idle_cpu = 100.0 * (server.process.cpu_micros()? - cpu) / IDLE_TIME.as_micros() as f64;
-    let (kib_each, mut fan_out_ms) = ((server.process.anonymous_kib()? - memory) / count as f64, Vec::new());
+    let kib_each = (server.process.anonymous_kib()? - memory) / count as f64;
+    let mut fan_out_ms = Vec::new();
     let mut http = Client::connect(server.address).await?;
     for round in 0..3 * rounds {
         let began = Instant::now();
@@ -125,13 +129,17 @@ async fn crowd(server: &Server, path: &str, wanted: usize, rounds: usize) -> Res
 
 /// The p99 in milliseconds of a keystroke, and of a write that a feed reports.
 async fn across_nodes(mesh: &Mesh, samples: usize) -> Result<[f64; 2]> {
-    let (mut clients, here, there) = (Clients::new(), mesh.nodes[1].address, mesh.nodes[2].address);
+    let mut clients = Clients::new();
+    let here = mesh.nodes[1].address;
+    let there = mesh.nodes[2].address;
     ensure!(
         clients.listen(there, "/doc/far").await? && clients.listen(there, "/feed").await?,
         "the node is full"
     );
-    let (mut typist, mut http) = (clients.typist(here, "/doc/far").await?, Client::connect(here).await?);
-    let (mut keys, mut todos) = (Vec::new(), Vec::new());
+    let mut typist = clients.typist(here, "/doc/far").await?;
+    let mut http = Client::connect(here).await?;
+    let mut keys = Vec::new();
+    let mut todos = Vec::new();
     for sample in 0..=samples {
         let began = Instant::now();
         typist.press_key().await?;

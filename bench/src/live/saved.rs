@@ -26,9 +26,12 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut figures = Vec::new();
     for (count, copies, what, target) in [(1, "1", "one node", 10.0), (3, "2", "two of three nodes", 15.0)] {
-        let (home, first, mut nodes) = (tempfile::tempdir()?, free_address()?.to_string(), Vec::new());
+        let home = tempfile::tempdir()?;
+        let first = free_address()?.to_string();
+        let mut nodes = Vec::new();
         for number in 0..count {
-            let (mut command, address) = (product.node(home.path()), free_address()?);
+            let mut command = product.node(home.path());
+            let address = free_address()?;
             command.args(["--yjs", "--copies", copies]);
             command.args(["--data", &format!("n{number}"), "--http", &address.to_string()]);
             match number {
@@ -46,8 +49,8 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
 
 /// The p99 of each round, in milliseconds.
 async fn measure(address: SocketAddr, rounds: usize, duration: Duration) -> Result<Vec<f64>> {
-    let (mut socket, mut document) =
-        (upgrade(address, "/").await?.context("the node is full")?, Document::new(1));
+    let mut socket = upgrade(address, "/").await?.context("the node is full")?;
+    let mut document = Document::new(1);
     let mut press_key = || {
         document.insert(document.size(), "x")?;
         anyhow::Ok(document.take_written().write_update().into())
@@ -58,7 +61,8 @@ async fn measure(address: SocketAddr, rounds: usize, duration: Duration) -> Resu
     confirm(&mut socket, Frame::SyncResponse(press_key()?)).await?;
     let mut runs = Vec::new();
     for _ in 0..rounds {
-        let (start, mut times) = (Instant::now(), Vec::new());
+        let start = Instant::now();
+        let mut times = Vec::new();
         while start.elapsed() < duration {
             sleep(PAUSE).await;
             let pressed = Instant::now();

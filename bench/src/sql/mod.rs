@@ -26,13 +26,16 @@ type Rebuild = (f64, f64);
 
 pub fn run(rounds: usize, seconds: u64, articles: u64) -> Result<Vec<Figure>> {
     let time = Duration::from_secs(seconds);
-    let (runtime, large, small) = (Runtime::new()?, tempfile::tempdir()?, tempfile::tempdir()?);
+    let runtime = Runtime::new()?;
+    let large = tempfile::tempdir()?;
+    let small = tempfile::tempdir()?;
     runtime.block_on(data::fill(large.path(), articles))?;
     runtime.block_on(data::fill(small.path(), articles / 10))?;
     let (rates, memory): (Vec<_>, Vec<_>) =
         (0..rounds).map(|_| rebuild_in_child(large.path())).collect::<Result<_>>()?;
     let mut figures = runtime.block_on(queries(large.path(), small.path(), articles, rounds))?;
-    let (mut with, mut without) = (Vec::new(), Vec::new());
+    let mut with = Vec::new();
+    let mut without = Vec::new();
     for _ in 0..rounds {
         without.push(runtime.block_on(writes(false, time))?);
         with.push(runtime.block_on(writes(true, time))?);
@@ -87,7 +90,9 @@ async fn queries(large: &Path, small: &Path, articles: u64, rounds: usize) -> Re
     )?;
     plain.execute_batch("PRAGMA cache_size = -8192")?;
 
-    let (mut on_large, mut on_small, mut on_plain) = (Vec::new(), Vec::new(), Vec::new());
+    let mut on_large = Vec::new();
+    let mut on_small = Vec::new();
+    let mut on_plain = Vec::new();
     for _ in 0..rounds {
         let (ours, rows) = tokio::spawn(pages(databases[0].clone())).await??;
         let (theirs, expected) = plain_pages(&plain)?;
@@ -118,10 +123,12 @@ async fn queries(large: &Path, small: &Path, articles: u64, rounds: usize) -> Re
 
 /// Returns the microseconds for each query, and the rows of all. Like a guest's query, each one goes to a blocking thread.
 async fn pages(database: Database) -> Result<(f64, usize)> {
-    let (began, mut rows) = (Instant::now(), 0);
+    let began = Instant::now();
+    let mut rows = 0;
     for number in 0..QUERIES {
         database.caught_up().await?;
-        let (database, author) = (database.clone(), [Value::Text((number % data::AUTHORS).to_string())]);
+        let database = database.clone();
+        let author = [Value::Text((number % data::AUTHORS).to_string())];
         rows +=
             spawn_blocking(move || database.query(&Query::new(PAGE, &author), || true)).await??.rows.len();
     }
@@ -129,7 +136,8 @@ async fn pages(database: Database) -> Result<(f64, usize)> {
 }
 
 fn plain_pages(connection: &Connection) -> Result<(f64, usize)> {
-    let (began, mut rows) = (Instant::now(), 0);
+    let began = Instant::now();
+    let mut rows = 0;
     for number in 0..QUERIES {
         let mut statement = connection.prepare_cached(PAGE)?;
         let page = statement.query_map([(number % data::AUTHORS).to_string()], |row| {
@@ -145,9 +153,12 @@ async fn writes(has_tables: bool, time: Duration) -> Result<f64> {
     let home = tempfile::tempdir()?;
     let replica = data::open_replica(home.path())?;
     let database = if has_tables { Some(data::open_tables(&replica, home.path()).await?) } else { None };
-    let (began, written, mut writers) = (Instant::now(), Arc::new(AtomicU64::new(0)), JoinSet::new());
+    let began = Instant::now();
+    let written = Arc::new(AtomicU64::new(0));
+    let mut writers = JoinSet::new();
     for writer in 0..WRITERS {
-        let (replica, written) = (replica.clone(), written.clone());
+        let replica = replica.clone();
+        let written = written.clone();
         writers.spawn(async move {
             let mut draft = Draft::new(replica.reader(), writer);
             while began.elapsed() < time {
@@ -161,7 +172,8 @@ async fn writes(has_tables: bool, time: Duration) -> Result<f64> {
     if let Some(database) = &database {
         database.caught_up().await?;
     }
-    let (written, took) = (written.load(Relaxed), began.elapsed());
+    let written = written.load(Relaxed);
+    let took = began.elapsed();
     if let Some(database) = &database {
         ensure!(count_articles(database)? == written, "the table does not have all {written} articles");
         database.close().await;
@@ -172,11 +184,14 @@ async fn writes(has_tables: bool, time: Duration) -> Result<f64> {
 
 fn rebuild(home: &Path) -> Result<Rebuild> {
     numax_sql::remove(&data::sql_folder(home))?;
-    let (runtime, replica) = (Runtime::new()?, data::open_replica(home)?);
+    let runtime = Runtime::new()?;
+    let replica = data::open_replica(home)?;
     let memory = || numax_harness::memory(std::process::id(), "RssAnon");
     runtime.block_on(async {
-        let (before, began) = (memory()?, Instant::now());
-        let (mut opening, mut peak) = (std::pin::pin!(data::open_tables(&replica, home)), before);
+        let before = memory()?;
+        let began = Instant::now();
+        let mut opening = std::pin::pin!(data::open_tables(&replica, home));
+        let mut peak = before;
         let database = loop {
             let opened = tokio::time::timeout(Duration::from_millis(10), &mut opening).await;
             peak = peak.max(memory()?);

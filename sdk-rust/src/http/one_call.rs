@@ -55,7 +55,8 @@ fn request(
     request.headers_mut().insert(HOST, authority.parse()?);
     for line in headers.split(|byte| *byte == b'\n') {
         let Some(colon) = line.iter().position(|byte| *byte == b':') else { continue };
-        let (name, value) = (HeaderName::from_bytes(&line[..colon])?, &line[colon + 1..]);
+        let name = HeaderName::from_bytes(&line[..colon])?;
+        let value = &line[colon + 1..];
         request.headers_mut().try_append(name, HeaderValue::from_bytes(value)?)?;
     }
     if has_body(&request) {

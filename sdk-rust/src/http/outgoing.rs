@@ -59,7 +59,9 @@ fn begin(
     request: &Request<Vec<u8>>,
     timeout: Duration,
 ) -> Option<(raw::OutgoingBody, raw::FutureIncomingResponse)> {
-    let (headers, url, method) = (raw::Fields::new(), request.uri(), request.method().as_str());
+    let headers = raw::Fields::new();
+    let url = request.uri();
+    let method = request.method().as_str();
     for (name, value) in request.headers() {
         headers.append(name.as_str(), value.as_bytes()).ok()?;
     }
@@ -71,8 +73,8 @@ fn begin(
     outgoing.set_scheme(Some(&raw::Scheme::Other(url.scheme_str()?.into()))).ok()?;
     outgoing.set_authority(Some(url.authority()?.as_str())).ok()?;
     outgoing.set_path_with_query(Some(&url.path_and_query()?.to_string())).ok()?;
-    let (options, time) =
-        (raw::RequestOptions::new(), Some(timeout.as_nanos().try_into().unwrap_or(u64::MAX)));
+    let options = raw::RequestOptions::new();
+    let time = Some(timeout.as_nanos().try_into().unwrap_or(u64::MAX));
     options.set_connect_timeout(time).ok()?;
     options.set_first_byte_timeout(time).ok()?;
     options.set_between_bytes_timeout(time).ok()?;

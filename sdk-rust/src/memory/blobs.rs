@@ -29,10 +29,8 @@ pub fn begin(key: &str, content_type: &str) -> Result<u64> {
     let why = format!("a content type must be at most {MAX_CONTENT_TYPE} printable ASCII characters");
     require(is_printable && content_type.len() <= MAX_CONTENT_TYPE, why)?;
     let content_type = if content_type.trim().is_empty() { "application/octet-stream" } else { content_type };
-    let (id, upload) = (
-        next_number().into(),
-        Upload { key: key.into(), content_type: content_type.into(), bytes: Vec::new() },
-    );
+    let id = next_number().into();
+    let upload = Upload { key: key.into(), content_type: content_type.into(), bytes: Vec::new() };
     here(|node| {
         let uploads = &mut node.task.uploads;
         require(uploads.len() < MAX_UPLOADS, format_args!("a call can have {MAX_UPLOADS} open uploads"))?;
@@ -88,7 +86,9 @@ fn with_file<T>(key: &str, f: impl FnOnce(Metadata, &[u8]) -> T) -> Result<Optio
     Ok(here(|node| {
         let mut parts = node.view(&("blobs", key.into()), "")?.splitn(3, |&byte| byte == b'\n');
         let mut line = || Some(String::from_utf8_lossy(parts.next()?).into_owned());
-        let (etag, content_type, bytes) = (line()?, line()?, parts.next()?);
+        let etag = line()?;
+        let content_type = line()?;
+        let bytes = parts.next()?;
         Some(f(Metadata { size: bytes.len() as u64, content_type, etag }, bytes))
     }))
 }

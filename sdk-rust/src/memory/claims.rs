@@ -25,11 +25,13 @@ pub fn claim(key: &str, owner: &str, ttl_ms: Option<u64>) -> Result<bool> {
     if stored_owner(key)?.is_some_and(|known| known != owner) {
         return Ok(false);
     }
-    let (voters, reachable) = (connected(|node| &node.ever_linked), majority("a claim")?);
+    let voters = connected(|node| &node.ever_linked);
+    let reachable = majority("a claim")?;
     if is_taken(key, owner, &voters, &reachable) {
         return Ok(false);
     }
-    let (owners, deadline) = (Of("claims", key), ttl_ms.map_or(u64::MAX, |ms| now_ms().saturating_add(ms)));
+    let owners = Of("claims", key);
+    let deadline = ttl_ms.map_or(u64::MAX, |ms| now_ms().saturating_add(ms));
     owners.names()?.iter().filter(|name| *name != owner).try_for_each(|expired| owners.remove(expired))?;
     owners.set(owner, &deadline.to_be_bytes())?;
     // No other task may run between the vote and this commit.
@@ -39,7 +41,8 @@ pub fn claim(key: &str, owner: &str, ttl_ms: Option<u64>) -> Result<bool> {
 
 /// The voters that this node reaches, if they are a majority.
 pub fn majority(what: &str) -> Result<BTreeSet<usize>> {
-    let (voters, reachable) = (connected(|node| &node.ever_linked).len(), connected(|node| &node.peers));
+    let voters = connected(|node| &node.ever_linked).len();
+    let reachable = connected(|node| &node.peers);
     if 2 * reachable.len() <= voters {
         let why =
             format!("only {} of {voters} voters are reachable, and {what} needs a majority", reachable.len());
@@ -50,7 +53,8 @@ pub fn majority(what: &str) -> Result<BTreeSet<usize>> {
 
 /// This node, and all that these links lead to.
 fn connected(links: fn(&Node) -> &BTreeSet<usize>) -> BTreeSet<usize> {
-    let (mut found, mut next) = (BTreeSet::new(), vec![HERE.get()]);
+    let mut found = BTreeSet::new();
+    let mut next = vec![HERE.get()];
     while let Some(number) = next.pop() {
         if found.insert(number) {
             next.extend(on(number, |node| links(node).clone()));

@@ -31,7 +31,8 @@ impl Wanted {
             *response.status_mut() = StatusCode::INTERNAL_SERVER_ERROR;
             return;
         };
-        let (etag, size) = (format!("\"{}\"", download.metadata.etag), download.bytes.len());
+        let etag = format!("\"{}\"", download.metadata.etag);
+        let size = download.bytes.len();
         let (status, part) = self.select(&etag, size);
         let headers = response.headers_mut();
         describe(headers, &download, &etag);
@@ -87,7 +88,8 @@ fn byte_range(header: &str, size: usize) -> Option<Range<usize>> {
         ("", length) => Some(size.saturating_sub(length.parse().ok()?)..size),
         (first, "") => Some(first.parse().ok()?..size),
         (first, last) => {
-            let (first, last): (usize, usize) = (first.parse().ok()?, last.parse().ok()?);
+            let first: usize = first.parse().ok()?;
+            let last: usize = last.parse().ok()?;
             (first <= last).then(|| first..size.min(last.saturating_add(1)))
         }
     }

@@ -68,7 +68,8 @@ fn total(entries: Of<'_>, window: &str) -> Result<u64> {
 pub fn increment(key: &str, by: u64, window_ms: u64) -> Result<u64> {
     grants::write("expiring", key)?;
     grants::read("expiring", key)?;
-    let (entries, window) = (Of("expiring", key), window(window_ms)?);
+    let entries = Of("expiring", key);
+    let window = window(window_ms)?;
     if by > 0 {
         let own = format!("{window}{} {}", HERE.get(), here(|node| node.task.number));
         entries.set(&own, &number(&entries.bytes(&own)?).saturating_add(by).to_be_bytes())?;

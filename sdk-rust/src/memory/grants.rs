@@ -41,7 +41,8 @@ pub fn parse(policy: &str) -> Option<Grants> {
 
 /// Whether a pattern of a grant fits. A plain list stands for every mode. A test's own calls need no grant.
 fn has(name: &str, mode: &str, fits: impl Fn(&str) -> bool) -> bool {
-    let (world, is_handler) = (World::current(), here(|node| node.task.is_serving || node.task.is_handling));
+    let world = World::current();
+    let is_handler = here(|node| node.task.is_serving || node.task.is_handling);
     let grants = world.grants.lock().unwrap_or_else(PoisonError::into_inner);
     let Some(grants) = grants.as_ref().filter(|_| is_handler) else { return true };
     let names = OLD_NAMES.iter().filter(|(new, _)| *new == name).map(|(_, old)| *old).chain([name]);
@@ -101,8 +102,8 @@ pub fn topics(mode: &str, topics: &str) -> Result {
 /// A test's own server runs on a loopback host, which needs no grant.
 #[cfg(feature = "http")]
 pub fn origin(url: &::http::Uri) -> Result {
-    let (scheme, host) =
-        (url.scheme_str().unwrap_or_default(), url.host().unwrap_or_default().to_lowercase());
+    let scheme = url.scheme_str().unwrap_or_default();
+    let host = url.host().unwrap_or_default().to_lowercase();
     let usual = if scheme == "https" { 443 } else { 80 };
     let port = url.port_u16().unwrap_or(usual);
     let is_address = host.starts_with('[') || host.parse::<std::net::Ipv4Addr>().is_ok();

@@ -56,7 +56,9 @@ pub(crate) fn all() -> Vec<Arc<Stored>> {
 
 /// It does not count towards the guest's turn.
 fn store(job: Stored) {
-    let (world, row, id) = (World::current(), (FAMILY, job.queue.clone()), job.id.clone());
+    let world = World::current();
+    let row = (FAMILY, job.queue.clone());
+    let id = job.id.clone();
     let mut states = world.jobs.lock().unwrap_or_else(PoisonError::into_inner);
     let index = states.len() as u64;
     states.push(Arc::new(job));
@@ -98,7 +100,8 @@ pub(crate) fn store_occurrences(after: SystemTime) -> std::result::Result<(), St
             let remedy = "Pass a policy without it, and enqueue the time yourself";
             format!("a test node cannot run the schedule {schedule:?}: {why}. {remedy}")
         })?;
-        let (due, payload) = (UNIX_EPOCH + Duration::from_secs(seconds as u64), (seconds * 1000).to_string());
+        let due = UNIX_EPOCH + Duration::from_secs(seconds as u64);
+        let payload = (seconds * 1000).to_string();
         let job = new_job(&name, payload.as_bytes(), due, Some(&format!("{payload} {schedule} {zone}")));
         if find(&name, &job.id).is_none() {
             store(job);
@@ -122,8 +125,10 @@ pub(crate) fn end_attempt(stored: &Arc<Stored>, mut outcome: Outcome) {
     if !is_stored(stored) {
         return;
     }
-    let (job, now) = (Stored::clone(stored), now());
-    let (settings, attempts) = (settings(&job.queue).unwrap_or_default(), job.attempts + 1);
+    let job = Stored::clone(stored);
+    let now = now();
+    let settings = settings(&job.queue).unwrap_or_default();
+    let attempts = job.attempts + 1;
     store(match outcome {
         Outcome::Done => Stored { is_finished: true, kept_until: Some(now + settings.remember), ..job },
         Outcome::Later(delay_ms) => Stored { due: now + Duration::from_millis(delay_ms), error: None, ..job },

@@ -17,7 +17,8 @@ pub fn once(key: &str, remember_ms: u64) -> Result<bool> {
     check_grant()?;
     let remember_ms = duration("time to remember", remember_ms)?;
     take(Kind::Once, [key].into())?;
-    let (row, now) = (("receipts", key.to_owned()), now_ms());
+    let row = ("receipts", key.to_owned());
+    let now = now_ms();
     here(|node| {
         let is_first = node.view(&row, "").is_none_or(|deadline| number(deadline) <= now);
         if is_first {

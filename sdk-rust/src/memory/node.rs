@@ -274,7 +274,8 @@ impl Node {
 
     /// Like [`merge`](Self::merge), but the open turn goes on.
     pub fn merge_before_turn(&mut self, log: &[Arc<Write>]) {
-        let (writes, turn) = (self.suspend(), std::mem::take(&mut self.task.turn));
+        let writes = self.suspend();
+        let turn = std::mem::take(&mut self.task.turn);
         self.merge(log);
         self.task.turn = turn;
         self.resume(&writes);
@@ -296,13 +297,16 @@ impl Node {
         let time = if default { None } else { self.clock.max(Some(self.time())) };
         let replaces = self.writes(&row, entry).iter().map(|write| write.number).collect();
         self.undo.push(self.writes(&row, entry).to_vec());
-        let (entry, node, number) = (entry.to_owned(), self.number, next_number());
+        let entry = entry.to_owned();
+        let node = self.number;
+        let number = next_number();
         self.apply(&Arc::new(Write { row, entry, value, node, time, number, replaces }));
     }
 
     /// The operations of other nodes among the [`news`](Self::news): the last one of each kind on each value.
     pub fn remote_ops(&self) -> Vec<RemoteOp> {
-        let (mut seen, mut ops) = (BTreeSet::new(), Vec::new());
+        let mut seen = BTreeSet::new();
+        let mut ops = Vec::new();
         for write in self.log[self.told..].iter().rev().filter(|write| write.node != self.number) {
             let family = if write.row.0 == "moves" { "lists" } else { write.row.0 };
             let key = &write.row.1;
@@ -321,7 +325,8 @@ impl Node {
 
     /// The changes and messages that nobody was told of yet.
     pub fn news(&mut self) -> (Vec<Change>, Vec<Message>) {
-        let (mut values, mut messages) = (BTreeMap::<Row, (BTreeSet<_>, _)>::new(), Vec::new());
+        let mut values = BTreeMap::<Row, (BTreeSet<_>, _)>::new();
+        let mut messages = Vec::new();
         for write in &self.log[std::mem::replace(&mut self.told, self.log.len())..] {
             let (family, key) = write.row.clone();
             if let ("messaging", Some(payload)) = (family, &write.value) {
@@ -337,7 +342,8 @@ impl Node {
             let removed = names.iter().any(|name| self.writes(&row, name).is_empty());
             let named = ["maps", "sets", "lists"].contains(&row.0) && names.len() <= 1000;
             let entries = if named { Vec::from_iter(names) } else { Vec::new() };
-            let (remote, node) = (node != self.number, Some(id(node)));
+            let remote = node != self.number;
+            let node = Some(id(node));
             Change { family: row.0.to_owned(), key: row.1, entries, removed, remote, node }
         });
         (changes.collect(), messages)

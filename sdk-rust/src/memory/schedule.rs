@@ -45,8 +45,9 @@ fn local_times(schedule: &str, start: i64) -> Option<impl Iterator<Item = i64> +
     let text = NICKNAMES.iter().find(|(name, _)| *name == text).map_or(&*text, |(_, fields)| fields);
     let [minutes, hours, days, months, weekdays] = Vec::from_iter(text.split_whitespace()).try_into().ok()?;
     let needs_both = days == "*" || weekdays == "*";
-    let (minutes, hours, days) =
-        (values(minutes, 0, 59, "")?, values(hours, 0, 23, "")?, values(days, 1, 31, "")?);
+    let minutes = values(minutes, 0, 59, "")?;
+    let hours = values(hours, 0, 23, "")?;
+    let days = values(days, 1, 31, "")?;
     let months = values(months, 1, 12, "JAN FEB MAR APR MAY JUN JUL AUG SEP OCT NOV DEC")?;
     let weekdays = values(weekdays, 0, 7, "SUN MON TUE WED THU FRI SAT")?;
     let matches = move |date: UtcDateTime| {

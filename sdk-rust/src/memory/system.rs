@@ -19,7 +19,8 @@ pub fn id() -> String {
 
 /// Ends the turn, and advances a clock that was set.
 pub fn sleep(duration: Duration) {
-    let (began, end) = (Instant::now(), now().checked_add(duration));
+    let began = Instant::now();
+    let end = now().checked_add(duration);
     scheduler::wait("a sleep");
     std::thread::sleep(duration.saturating_sub(began.elapsed()));
     here(|node| node.now = node.now.map(|now| end.map_or(now, |end| end.max(now))));

@@ -77,7 +77,8 @@ pub fn pairs<T>(names: Vec<String>, get: impl Fn(&str) -> Result<T>) -> Result<P
 
 /// A new position in a list, between two neighbours; "" is none.
 fn between(low: &str, high: &str) -> String {
-    let (number, node) = (next_number(), format!("{:04x}", HERE.get()));
+    let number = next_number();
+    let node = format!("{:04x}", HERE.get());
     let run = &low[..low.len().saturating_sub(8)];
     match format!("{run}{number:08x}") {
         next if run.ends_with(&node) && (high.is_empty() || *next < *high) => next,
@@ -93,7 +94,8 @@ impl Of<'_> {
 
     /// Writes within the turn's limits, to which only the last write of an entry counts.
     fn write(self, entry: &str, value: Option<&[u8]>, default: bool) -> Result {
-        let (row, size) = (self.row(entry)?, value.unwrap_or_default().len());
+        let row = self.row(entry)?;
+        let size = value.unwrap_or_default().len();
         fit("a value", size, MAX_VALUE)?;
         let Self(family, key) = self;
         let slot = |entry: &str| (family, key.to_owned(), entry.to_owned());
@@ -269,7 +271,8 @@ impl Of<'_> {
 
     pub fn set_text(self, part: &str, value: &str) -> Result {
         self.hold()?;
-        let (old, new) = (Vec::from_iter(self.text(part)?.chars()), Vec::from_iter(value.chars()));
+        let old = Vec::from_iter(self.text(part)?.chars());
+        let new = Vec::from_iter(value.chars());
         let head = old.iter().zip(&new).take_while(|(a, b)| a == b).count();
         let tail = old[head..].iter().rev().zip(new[head..].iter().rev()).take_while(|(a, b)| a == b).count();
         self.splice(part, head, old.len() - tail, &String::from_iter(&new[head..new.len() - tail]))

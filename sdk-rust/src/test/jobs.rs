@@ -69,7 +69,8 @@ impl Node {
     pub fn run_jobs(&self) -> usize {
         #[cfg(feature = "test-policy")]
         self.store_occurrences();
-        let (mut attempts, mut rounds) = (0, 0);
+        let mut attempts = 0;
+        let mut rounds = 0;
         loop {
             let now = self.now();
             let due = Vec::from_iter(self.waiting().filter(|job| job.due <= now));

@@ -72,7 +72,8 @@ pub fn deny(family: &str) {
 pub fn policy(text: &str) {
     use crate::memory::{grants, queues};
     use std::sync::PoisonError;
-    let (world, queues) = (World::current(), queues::parse(text).expect("the policy is not valid"));
+    let world = World::current();
+    let queues = queues::parse(text).expect("the policy is not valid");
     *world.queues.lock().unwrap_or_else(PoisonError::into_inner) = Some(queues);
     *world.grants.lock().unwrap_or_else(PoisonError::into_inner) = grants::parse(text);
 }
@@ -138,7 +139,8 @@ impl Node {
     /// When `f` panics, or calls this function on the same node.
     pub fn concurrently<T: Send>(&self, count: usize, f: impl Fn(usize) -> T + Sync) -> Vec<T> {
         assert!(!self.is_concurrent(), "concurrently cannot be nested on one node");
-        let (f, node) = (&f, self.0);
+        let f = &f;
+        let node = self.0;
         let run_tasks = || {
             scheduler::begin(count);
             std::thread::scope(|scope| {

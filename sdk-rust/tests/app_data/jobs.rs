@@ -150,7 +150,8 @@ fn schedules_have_the_occurrences_of_the_host() {
     let time = |seconds| UNIX_EPOCH + Duration::from_secs(seconds);
     for case in table["cases"].as_array().unwrap() {
         policy(&format!("[queues.report]\nschedule = {}\ntimezone = {}", case["schedule"], case["timezone"]));
-        let (node, from) = (Node::new(&HANDLERS), seconds(&case["from"]));
+        let node = Node::new(&HANDLERS);
+        let from = seconds(&case["from"]);
         let next = Vec::from_iter(case["next"].as_array().unwrap().iter().map(seconds));
         node.at(time(from));
         node.advance(Duration::from_secs(next.last().unwrap() - from));

@@ -58,7 +58,9 @@ fn rows_are_structs_tuples_maps_or_single_values() {
         state: State,
     }
     add_articles().unwrap();
-    let (id, headline, tags) = (Id("a".into()), "Dragons".into(), vec!["x".into(), "y".into()]);
+    let id = Id("a".into());
+    let headline = "Dragons".into();
+    let tags = vec!["x".into(), "y".into()];
     let article = Article {
         id,
         headline,

@@ -324,7 +324,8 @@ fn make(call: &str, a: &Arguments) -> Result<Value> {
             let request = numax::http::fetch(a.text(0)).method("PUT").header("x-asked", "1").body(a.bytes(1));
             let timeout = Duration::from_millis(a.text(2).parse().expect("a number"));
             let answer = request.timeout(timeout).send()?;
-            let (header, body) = (answer.headers()["x-answered"].to_str().ok(), answer.body().len());
+            let header = answer.headers()["x-answered"].to_str().ok();
+            let body = answer.body().len();
             Ok(json!(format!("{} {} {body}", answer.status().as_u16(), header.unwrap_or_default())))
         }
         "begin" => {

@@ -44,7 +44,8 @@ pub fn resolve(x: &Value, named: &Map<String, Value>) -> Value {
 
 /// What of the answers to a case is not as the table says.
 pub fn compare(case: &Value, answers: &[Value]) -> Vec<String> {
-    let (mut named, mut wrong) = (Map::new(), Vec::new());
+    let mut named = Map::new();
+    let mut wrong = Vec::new();
     let calls = case["calls"].as_array().expect("calls");
     assert_eq!(calls.len(), answers.len(), "{answers:?}");
     for (call, answer) in calls.iter().zip(answers) {

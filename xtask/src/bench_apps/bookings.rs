@@ -35,11 +35,13 @@ pub fn run(numax: &Path, plan: &Plan) -> Result<()> {
         node.args(["--env", &format!("ADMIN_TOKEN={TOKEN}")]);
         Ok(node)
     })?;
-    let (apps, tomorrow) = ([reference().context("Flask")?, node], now()? + 86_400);
+    let apps = [reference().context("Flask")?, node];
+    let tomorrow = now()? + 86_400;
     for app in &apps {
         fill(app, tomorrow).with_context(|| format!("cannot fill {} with data", app.name))?;
     }
-    let (expected, got) = (list(&apps[0])?, list(&apps[1])?);
+    let expected = list(&apps[0])?;
+    let got = list(&apps[1])?;
     ensure!(got == expected, "the lists differ\nFlask: {expected}\nnumax: {got}");
 
     // The app's list is a live query. Its client leaves once it has the first result.

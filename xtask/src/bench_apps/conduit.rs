@@ -45,15 +45,16 @@ pub fn run(numax: &Path, plan: &Plan) -> Result<()> {
                 .body_mut()
                 .read_to_string()
         };
-        let (expected, got) = (get(&apps[0])?, get(&apps[1])?);
+        let expected = get(&apps[0])?;
+        let got = get(&apps[1])?;
         ensure!(got == expected, "the responses to {path} differ\nNode.js: {expected}\nnumax:   {got}");
     }
     let signed_in = |line: &str, body: &str| {
         let request = http::request(line, &format!("authorization: {authorization}\r\n"), body);
         plan.measure_each(&apps, &Requests { next: &|| request.clone(), reconnects: false })
     };
-    let (lists, own_lists) =
-        (plan.measure(&apps, &format!("GET {LIST}"))?, signed_in(&format!("GET {LIST}"), "")?);
+    let lists = plan.measure(&apps, &format!("GET {LIST}"))?;
+    let own_lists = signed_in(&format!("GET {LIST}"), "")?;
     let slug = rows["articles"][0]["slug"].as_str().unwrap_or_default();
     let comments =
         signed_in(&format!("POST {LIST}/{slug}/comments"), r#"{"comment":{"body":"A fine cup."}}"#)?;
@@ -83,7 +84,10 @@ fn fill(app: &App) -> Result<(Value, String)> {
         Ok(serde_json::from_str(&response.body_mut().read_to_string()?)?)
     };
     let username = |number: usize| format!("writer{}", number % USERS);
-    let (mut tokens, mut users, mut articles, mut favorites) = (vec![], vec![], vec![], vec![]);
+    let mut tokens = vec![];
+    let mut users = vec![];
+    let mut articles = vec![];
+    let mut favorites = vec![];
     for name in (0..USERS).map(username) {
         let email = format!("{name}@example.com");
         let user = json!({ "user": { "username": name, "email": email, "password": "benchmark" } });
@@ -95,9 +99,10 @@ fn fill(app: &App) -> Result<(Value, String)> {
     let token = |number: usize| Some(tokens[number % USERS].as_str());
     let user = |number: usize| &users[number % USERS]["id"];
     for number in 0..ARTICLES {
-        let (title, body) = (format!("Notes on tea, part {number}"), "Pour the water slowly. ".repeat(80));
-        let (description, tags) =
-            ("How to choose, store and brew it", json!(["tea", format!("topic{}", number % 7)]));
+        let title = format!("Notes on tea, part {number}");
+        let body = "Pour the water slowly. ".repeat(80);
+        let description = "How to choose, store and brew it";
+        let tags = json!(["tea", format!("topic{}", number % 7)]);
         let article = json!({ "title": title, "description": description, "body": body, "tagList": tags });
         let saved = &post(LIST, token(number), json!({ "article": article }))?["article"];
         let slug = saved["slug"].as_str().context("the response has no slug")?;

@@ -55,7 +55,8 @@ impl Plan {
 
     fn turn(&self, app @ App { server, .. }: &App, request: &Requests, warm_up: Duration) -> Result<Turn> {
         let unmeasured = load::run_each(&[server.address], request, warm_up)?;
-        let (began, cpu_before) = (Instant::now(), app.cpu_micros()?);
+        let began = Instant::now();
+        let cpu_before = app.cpu_micros()?;
         let count = load::run_each(&[server.address], request, Duration::from_secs(self.seconds))?;
         Ok(Turn {
             per_second: count as f64 / began.elapsed().as_secs_f64(),

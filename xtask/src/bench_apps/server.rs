@@ -26,7 +26,8 @@ impl App {
         // The system's temporary folder may be in memory, where a sync costs nothing.
         fs::create_dir_all(shell::target_dir())?;
         let home = tempfile::Builder::new().prefix("bench-apps-").tempdir_in(shell::target_dir())?;
-        let (address, log) = (free_address()?, home.path().join("log.txt"));
+        let address = free_address()?;
+        let log = home.path().join("log.txt");
         let mut server =
             Server::start(command(home.path(), address)?.current_dir(&home), address, Some(&log))?;
         let responds = || ureq::get(format!("http://{address}{path}")).call().is_ok();

@@ -28,7 +28,8 @@ pub fn run(numax: &Path, languages: &[Language], only_reused: bool, plan: &Plan)
     let reads = plan.measure(&apps, "GET /")?;
     for (app, turns) in apps.iter().zip(&writes) {
         let acknowledged: u64 = turns.iter().map(|turn| turn.responses).sum();
-        let (name, counted) = (&app.name, State::read(ureq::get(app.url("/")).call()?)?.visits);
+        let name = &app.name;
+        let counted = State::read(ureq::get(app.url("/")).call()?)?.visits;
         ensure!(
             counted == acknowledged,
             "{name}: {acknowledged} writes were acknowledged, but the counter is {counted}"

@@ -70,7 +70,8 @@ pub fn program(named: Option<&Path>) -> Result<PathBuf> {
 /// Builds the optimised and static program of the checkout at `source`, below `target_dir`.
 pub fn build(source: &Path, target_dir: &Path) -> Result<PathBuf> {
     // Naming the target keeps the flag from macros and build scripts, which cannot be static.
-    let (target, mut build) = (host()?, shell::cargo());
+    let target = host()?;
+    let mut build = shell::cargo();
     build.args(["build", "--locked", "--profile", "dist", "--target", target]);
     build.args(["-p", "numax-cli", "--bin", "numax", setup::DASHBOARD]);
     // In the usual folder, cargo would put this profile's build scripts into target/dist, beside the archive.

@@ -78,7 +78,8 @@ fn built_targets(binaries: &Path, host: &str) -> Vec<&'static str> {
 
 /// Writes a release of `program` for this machine's platform into `out`, and returns the archive's path.
 pub fn pack(program: &Path, out: &Path) -> Result<PathBuf> {
-    let (host, binaries) = (binary::host()?, tempfile::tempdir()?);
+    let host = binary::host()?;
+    let binaries = tempfile::tempdir()?;
     binary::strip(program, binaries.path())?;
     pack_targets(binaries.path(), &[host], out)?;
     Ok(out.join(archive_name(host)))
@@ -115,7 +116,8 @@ fn pack_targets(binaries: &Path, targets: &[&str], out: &Path) -> Result<()> {
 
     fs::create_dir_all(out).with_context(|| format!("cannot create {}", out.display()))?;
     let checksum = |file: &str| shell::output(shell::program("sha256sum").current_dir(out).arg(file));
-    let (mut archive_sums, mut other_sums) = (String::new(), String::new());
+    let mut archive_sums = String::new();
+    let mut other_sums = String::new();
     for &target in targets {
         add_documents(&staged(binary::host()?), target, &prefix(target))?;
         let archive = archive_name(target);

@@ -41,7 +41,8 @@ impl Drill {
         for node in members {
             statuses.push(self.check_status(*node).with_context(|| format!("on {node}"))?);
         }
-        let (mut agreed, mut versions) = (None, BTreeSet::new());
+        let mut agreed = None;
+        let mut versions = BTreeSet::new();
         for (node, status) in members.iter().zip(&statuses) {
             let context = || format!("on {node}");
             self.check_no_holds(*node).with_context(context)?;

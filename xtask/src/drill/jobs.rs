@@ -29,7 +29,8 @@ impl Drill {
     /// Enqueues jobs, and returns the number of the first if the request was confirmed.
     pub(super) fn enqueue(&mut self, node: Node, delay_ms: u64) -> Result<Option<u64>> {
         self.model.requests += 1;
-        let (first, address) = (self.model.requests * JOBS, self.cluster.address(node, "http"));
+        let first = self.model.requests * JOBS;
+        let address = self.cluster.address(node, "http");
         let line = format!("curl -fsS --noproxy '*' http://{address}/enqueue/{first}/{JOBS}/{delay_ms}");
         let is_confirmed = self.cluster.script.attempt(&line)?.succeeded;
         self.model.data.record(&format!("enqueued:{first}"), Some(&JOBS.to_string()), node, is_confirmed);

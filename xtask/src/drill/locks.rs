@@ -36,7 +36,8 @@ impl Drill {
         let numbers = Vec::from_iter(confirmed.iter().map(|(number, _)| *number));
         let possible =
             judge(&before, nodes.len() as u64, &numbers).with_context(|| format!("the lock {name}"))?;
-        let (writers, first) = (BTreeMap::from_iter(confirmed), *nodes.first().context("no node is given")?);
+        let writers = BTreeMap::from_iter(confirmed);
+        let first = *nodes.first().context("no node is given")?;
         for number in possible {
             let writer = writers.get(&number);
             self.model.data.record(
@@ -73,7 +74,8 @@ impl Drill {
 /// Checks the confirmed numbers of some requests against the counts that were possible before. Returns the numbers that
 /// the requests may have written.
 fn judge(before: &RangeInclusive<u64>, requests: u64, confirmed: &[u64]) -> Result<RangeInclusive<u64>> {
-    let (first, last) = (before.start() + 1, before.end() + requests);
+    let first = before.start() + 1;
+    let last = before.end() + requests;
     for (index, number) in confirmed.iter().enumerate() {
         ensure!(!confirmed[..index].contains(number), "two requests got the number {number}");
         ensure!(*number >= first, "a request got {number}, but the count had reached {}", before.start());

@@ -143,7 +143,8 @@ impl Drill {
     }
 
     fn step(&mut self, number: usize, operation: Operation) -> Result<()> {
-        let (title, start) = (format!("step {number}: {}", operation.name), Instant::now());
+        let title = format!("step {number}: {}", operation.name);
+        let start = Instant::now();
         self.cluster.script.heading(&title);
         (operation.run)(self).and_then(|()| self.end_step()).with_context(|| title.clone())?;
         eprintln!("   {title}, {:.1} s", start.elapsed().as_secs_f64());

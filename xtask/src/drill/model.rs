@@ -165,7 +165,8 @@ impl Data {
     }
 
     pub fn check_key(&self, key: &str, values: &Values) -> Result<()> {
-        let (found, allowed) = (values.get(key).map(String::as_str), self.allowed(key));
+        let found = values.get(key).map(String::as_str);
+        let allowed = self.allowed(key);
         let wanted = Vec::from_iter(allowed.iter().map(|value| value.unwrap_or("absent"))).join(" or ");
         ensure!(allowed.contains(&found), "{key} is {}, but must be {wanted}", found.unwrap_or("absent"));
         Ok(())
@@ -224,7 +225,8 @@ mod tests {
     #[test]
     fn a_crash_keeps_what_is_archived_and_a_restore_to_the_past_forbids_later_writes() {
         let mut model = Model { archived_ms: 15, ..Model::default() };
-        let (early, both) = (values(&[("early", "1")]), values(&[("early", "1"), ("late", "2")]));
+        let early = values(&[("early", "1")]);
+        let both = values(&[("early", "1"), ("late", "2")]);
         model.data.record("early", Some("1"), A, true);
         model.data.settle(&early, 10);
         model.add_point("time".into(), false);

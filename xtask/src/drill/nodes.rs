@@ -98,7 +98,8 @@ impl Cluster {
 
     /// Starts a node that has no cluster address, unless `flags` gives it one.
     pub fn launch_alone(&mut self, node: Node, flags: &str) -> Result<()> {
-        let (name, http) = (node.name, self.address(node, "http"));
+        let name = node.name;
+        let http = self.address(node, "http");
         let line =
             format!("numax serve --data {node} --node-name {name} --http {http} --trusted-keys $key {flags}");
         let process = self.script.serve(&node.to_string(), &line)?;

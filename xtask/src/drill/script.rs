@@ -42,7 +42,8 @@ impl Outcome {
     fn of(child: Child) -> Result<Self> {
         let output = child.wait_with_output()?;
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
-        let (stdout, stderr) = (text(&output.stdout), text(&output.stderr));
+        let stdout = text(&output.stdout);
+        let stderr = text(&output.stderr);
         // `timeout` exits with 124, and Rust with 101 after a panic. Neither is a refusal.
         ensure!(output.status.code() != Some(124), "the command timed out:\n{stderr}");
         ensure!(output.status.code() != Some(101), "the command panicked:\n{stderr}");
@@ -198,7 +199,8 @@ mod tests {
     #[test]
     fn the_printed_script_repeats_the_run_with_its_own_values() {
         let folder = tempfile::tempdir().unwrap();
-        let (echo, timeout) = (Path::new("/bin/echo"), Duration::from_secs(60));
+        let echo = Path::new("/bin/echo");
+        let timeout = Duration::from_secs(60);
         let mut script = Script::new(folder.path(), echo, Path::new("a guest"), timeout).unwrap();
         script.capture("here", "echo folder $PWD").unwrap();
         assert!(!script.attempt("false").unwrap().succeeded);

@@ -84,7 +84,8 @@ impl CountedNode {
     }
 
     fn find_timer_threads(&self) -> Result<BTreeSet<u32>> {
-        let (pid, mut found) = (self.node.pid()?, BTreeSet::new());
+        let pid = self.node.pid()?;
+        let mut found = BTreeSet::new();
         for (thread, kernel_id) in parse_threads(&self.monitor("v.info scheduler")?) {
             // A thread of the blocking pool may have exited since.
             let name = fs::read_to_string(format!("/proc/{pid}/task/{kernel_id}/comm")).unwrap_or_default();
@@ -128,7 +129,8 @@ fn valgrind(launcher: &Path, tool: &str) -> Command {
 /// The node cannot start that process, because its `/proc/self/exe` is valgrind. Code that was compiled outside valgrind
 /// does not help: the cache key includes the CPU features, and valgrind hides some.
 fn precompile(launcher: &Path, program: &Path, guest: &Path, cache: &Path) -> Result<()> {
-    let (wasm, mut command) = (fs::read(guest)?, valgrind(launcher, "none"));
+    let wasm = fs::read(guest)?;
+    let mut command = valgrind(launcher, "none");
     command.arg(program).args(["compile", &COMPILER_MEMORY.to_string()]).arg(cache);
     let mut compiler = command.stdin(Stdio::piped()).spawn().context("cannot start valgrind")?;
     // The compiler gives up when its input is closed, so the pipe stays open until it has exited.

@@ -82,7 +82,8 @@ impl Comparison {
     }
 
     pub fn verdict(&self) -> Verdict {
-        let ((low, high), limit) = (self.interval, self.metric.kind.max_ratio());
+        let (low, high) = self.interval;
+        let limit = self.metric.kind.max_ratio();
         if self.ratio > limit && low > 1.0 {
             Verdict::Regressed
         } else if high > limit {
@@ -136,9 +137,11 @@ pub fn needs_more_pairs(comparisons: &[Comparison]) -> bool {
 pub fn print_table(comparisons: &[Comparison]) {
     println!("{:<17}{:>10}{:>11}{:>11}{:>17}  verdict", "", "base", "new", "cost ratio", "99 % interval");
     for comparison @ Comparison { metric, base, new, ratio, interval: (low, high) } in comparisons {
-        let (name, interval) =
-            (format!("{}, {}", metric.name, metric.unit), format!("{low:.3} to {high:.3}"));
-        let (base, new, verdict) = (median(base), median(new), comparison.verdict().name());
+        let name = format!("{}, {}", metric.name, metric.unit);
+        let interval = format!("{low:.3} to {high:.3}");
+        let base = median(base);
+        let new = median(new);
+        let verdict = comparison.verdict().name();
         println!("{name:<17}{base:>10.2}{new:>11.2}{ratio:>11.3}{interval:>17}  {verdict}");
     }
 }

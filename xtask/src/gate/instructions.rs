@@ -53,7 +53,8 @@ fn measure(name: &'static str, sides: &mut [Side; 2], path: &str) -> Result<Comp
     let mut sample_both = || on_both(sides.each_mut(), |side| side.sample(path));
     // The first sample warms up, and includes whatever happened before.
     sample_both()?;
-    let (mut base, mut new) = (Vec::new(), Vec::new());
+    let mut base = Vec::new();
+    let mut new = Vec::new();
     loop {
         let [of_base, of_new] = sample_both()?;
         base.push(of_base);

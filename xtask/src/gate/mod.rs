@@ -105,7 +105,8 @@ pub fn run(options: &Options) -> Result<()> {
     // Both programs run the base's guest, because a newer SDK may need a newer host.
     let guest = setup::component(&base_program, &source.join(GUEST).to_string_lossy())?;
 
-    let (programs, mut comparisons) = ([base_program.as_path(), program.as_path()], Vec::new());
+    let programs = [base_program.as_path(), program.as_path()];
+    let mut comparisons = Vec::new();
     if missing_tool.is_none() {
         comparisons.extend(shell::step("count instructions", || instructions::compare(programs, &guest))?);
     }
@@ -134,7 +135,8 @@ pub fn run(options: &Options) -> Result<()> {
         let matching = comparisons.iter().filter(|comparison| comparison.verdict() == verdict);
         matching.map(|comparison| comparison.metric.name).collect::<Vec<_>>().join(", ")
     };
-    let (inconclusive, regressed) = (names(Verdict::Inconclusive), names(Verdict::Regressed));
+    let inconclusive = names(Verdict::Inconclusive);
+    let regressed = names(Verdict::Regressed);
     match (verdict, missing_tool) {
         (Verdict::Regressed, _) => bail!(
             "worse than the base: {regressed}\n\
@@ -160,7 +162,8 @@ fn compare(options: &Options, programs: [&Path; 2], guest: &Path) -> Result<Vec<
     for program in programs {
         Workload::start(program, guest, |_| ())?;
     }
-    let (mut runs, mut pairs) = ([Vec::new(), Vec::new()], 0);
+    let mut runs = [Vec::new(), Vec::new()];
+    let mut pairs = 0;
     loop {
         let first = pairs + 1;
         pairs += options.pairs;

@@ -35,7 +35,8 @@ pub struct App {
 impl App {
     /// Copies the component into `folder` under `file_name`, with a policy that lets it reach a new receiver.
     pub fn install(component: &Path, folder: &Path, file_name: &OsStr) -> Result<Self> {
-        let (module, receiver) = (folder.join(file_name), Receiver::start()?);
+        let module = folder.join(file_name);
+        let receiver = Receiver::start()?;
         std::fs::create_dir_all(folder)?;
         std::fs::copy(component, &module)?;
         let policy = POLICY.replace("RECEIVER", &receiver.address.to_string());
@@ -55,7 +56,8 @@ impl App {
 
     /// Waits until the nodes store no job and have the same counters. Fails when no job has run for a minute.
     pub fn drain(&self, nodes: &[Node]) -> Result<Counters> {
-        let (mut progress, mut since) = (0, Instant::now());
+        let mut progress = 0;
+        let mut since = Instant::now();
         loop {
             let jobs = self.receiver.count_jobs();
             if jobs > progress {
@@ -113,7 +115,8 @@ fn counters(node: &Node) -> Result<Counters> {
 fn drained_counters(nodes: &[Node]) -> Result<Counters> {
     let mut all = Vec::new();
     for node in nodes {
-        let (listing, counters) = (node.command(&["keys", "__nx/jobs"])?, counters(node)?);
+        let listing = node.command(&["keys", "__nx/jobs"])?;
+        let counters = counters(node)?;
         check_no_rows(&listing, &counters).with_context(|| format!("on {}", node.name))?;
         all.push(counters);
     }

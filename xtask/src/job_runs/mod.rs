@@ -61,15 +61,19 @@ fn without_faults(mut cluster: Cluster, count: u64) -> Result<()> {
     }
     let counters = cluster.finish()?;
     tally::check_once(&cluster.app.receiver.runs())?;
-    let (jobs, seconds) = (counters.commits.len(), start.elapsed().as_secs());
+    let jobs = counters.commits.len();
+    let seconds = start.elapsed().as_secs();
     println!("without faults: {jobs} jobs ran exactly once and left no row ({seconds} s)");
     Ok(())
 }
 
 fn with_kills(mut cluster: Cluster, options: &Options) -> Result<()> {
-    let (start, mut kills, mut confirmed) = (Instant::now(), Kills::new(), 0);
+    let start = Instant::now();
+    let mut kills = Kills::new();
+    let mut confirmed = 0;
     let pause = (KILL_PERIOD * options.kills).div_f64(options.count.div_ceil(JOBS_PER_REQUEST) as f64);
-    let (mut last_response, mut targets) = (Instant::now(), (0..NAMES.len()).cycle());
+    let mut last_response = Instant::now();
+    let mut targets = (0..NAMES.len()).cycle();
     for (index, jobs) in (1..).zip(requests(options.count)) {
         sleep((pause * index).saturating_sub(start.elapsed()));
         let before = cluster.app.receiver.count_jobs();
@@ -89,7 +93,8 @@ fn with_kills(mut cluster: Cluster, options: &Options) -> Result<()> {
             kills.strike(&mut cluster.nodes)?;
         }
     }
-    let (mut progress, mut since) = (0, Instant::now());
+    let mut progress = 0;
+    let mut since = Instant::now();
     while kills.count < options.kills || (progress < confirmed && since.elapsed() < AGREE) {
         sleep(KILL_PERIOD.saturating_sub(kills.last.elapsed()));
         kills.strike(&mut cluster.nodes)?;
@@ -99,7 +104,8 @@ fn with_kills(mut cluster: Cluster, options: &Options) -> Result<()> {
         }
     }
     let counters = cluster.finish()?;
-    let (jobs, seconds) = (counters.commits.len(), start.elapsed().as_secs());
+    let jobs = counters.commits.len();
+    let seconds = start.elapsed().as_secs();
     println!("with {} kills: {jobs} jobs ran, none was lost, and none left a row ({seconds} s)", kills.count);
     println!("  repeated runs:       {}", tally::repeats(&cluster.app.receiver.runs()));
     println!("  repeated last turns: {}", tally::repeats(&counters.commits));

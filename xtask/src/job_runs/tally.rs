@@ -82,7 +82,9 @@ mod tests {
             let checked = counters.check(&[confirmed].into(), &runs.iter().copied().collect());
             checked.map_or_else(|error| error.to_string(), |()| "good".to_owned())
         };
-        let (both, twice, more) = ([(10, 1), (11, 1)], [(10, 2), (11, 1)], [(10, 1), (11, 1), (12, 1)]);
+        let both = [(10, 1), (11, 1)];
+        let twice = [(10, 2), (11, 1)];
+        let more = [(10, 1), (11, 1), (12, 1)];
         assert_eq!(verdict(10, &twice, &both), "good");
         assert_eq!(verdict(20, &both, &both), "1 confirmed requests are lost, such as [20]");
         assert_eq!(verdict(10, &both[..1], &both), "1 jobs have not run, such as [11]");

@@ -131,7 +131,8 @@ impl Run {
     fn traffic(&mut self, what: &str, work: impl FnOnce(&mut Self) -> Result<()>) -> Result<()> {
         let hosts = self.count;
         let sent = || (1..=hosts).map(network::sent).sum::<Result<u64>>();
-        let (before, start) = (sent()?, Instant::now());
+        let before = sent()?;
+        let start = Instant::now();
         work(self)?;
         let rate = (sent()? - before) as f64 / f64::from(hosts) / start.elapsed().as_secs_f64();
         println!("{:<52} {rate:>9.0}", format!("bytes/s per node with headers, {what}"));
@@ -150,7 +151,8 @@ impl Run {
 
     fn partition(&mut self, seconds: u64) -> Result<()> {
         network::cut(self.count / 2)?;
-        let (start, before) = (Instant::now(), self.visits);
+        let start = Instant::now();
+        let before = self.visits;
         self.traffic("writing", |run| {
             while start.elapsed().as_secs() < seconds.max(1) {
                 let round = Instant::now();
@@ -192,13 +194,15 @@ impl Run {
     fn join_and_revoke(&mut self) -> Result<()> {
         let new = self.count + 1;
         let _invite = self.lan.spawn(1, &format!("numax ca invite --peer {}:9000", address(1)))?;
-        let (line, start) = (self.lan.invitation(0)?, Instant::now());
+        let line = self.lan.invitation(0)?;
+        let start = Instant::now();
         let joined = self.lan.run(new, &line)?;
         let _node = self.lan.node(new, "")?;
         self.lan.agree([new], self.visits)?;
         self.bar("from join to the same values", start.elapsed(), Duration::from_secs(10));
 
-        let (lan, id) = (&self.lan, joined.split_whitespace().nth(1).unwrap_or_default());
+        let lan = &self.lan;
+        let id = joined.split_whitespace().nth(1).unwrap_or_default();
         lan.met(new)?;
         let start = Instant::now();
         lan.run(1, &format!("numax ca revoke {id} --data .numax/data"))?;
@@ -210,7 +214,8 @@ impl Run {
 
     /// From before a write is asked for until the last node has answered with it.
     fn visibility(&mut self) -> Result<()> {
-        let (mut times, mut asking) = (Vec::new(), Vec::new());
+        let mut times = Vec::new();
+        let mut asking = Vec::new();
         for host in (1..=self.count).cycle().take(300) {
             let start = Instant::now();
             self.visit(host)?;

@@ -174,7 +174,8 @@ pub fn delay(hosts: u8, (delay, jitter): (u16, u16)) -> Result<()> {
 
 /// Lets nothing pass between the hosts up to `last` and the others.
 pub fn cut(last: u8) -> Result<()> {
-    let (rule, last) = ("add rule bridge lan cut", address(last));
+    let rule = "add rule bridge lan cut";
+    let last = address(last);
     script(&format!(
         "nft '{rule} ip saddr <= {last} ip daddr > {last} drop; {rule} ip saddr > {last} ip daddr <= {last} drop'"
     ))

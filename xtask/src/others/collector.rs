@@ -22,7 +22,8 @@ impl Collector {
         }
         let program = shell::target_dir().join("tools/collector");
         shell::run(shell::program("go").args(["build", "-C", "xtask/collector", "-o"]).arg(&program))?;
-        let (address, output) = (free_address()?, home.join("spans.jsonl"));
+        let address = free_address()?;
+        let output = home.join("spans.jsonl");
         let server = Server::start(Command::new(program).arg(address.to_string()), address, Some(&output))?;
         Ok(Self { server, output })
     }

@@ -42,7 +42,8 @@ fn build_apps() -> Result<PathBuf> {
 
 /// Apps for other hosts share their stores over three nodes, under the policies that `policy init` writes.
 pub fn other_hosts(numax: &Path) -> Result<()> {
-    let (built, home) = (build_apps()?, tempfile::tempdir()?);
+    let built = build_apps()?;
+    let home = tempfile::tempdir()?;
     let wasm = |name: &str| built.join(name).with_extension("wasm");
     for (name, words) in REFUSED {
         let checked = Command::new(numax).arg("check").arg(wasm(name)).output()?;

@@ -32,7 +32,8 @@ pub fn discovery_lan() -> Result<()> {
 
 fn follow(lan: &Lan, document: &str) -> Result<()> {
     let text = fs::read_to_string(shell::root().join(document))?;
-    let (mut background, mut invitations) = (Vec::new(), 0..);
+    let mut background = Vec::new();
+    let mut invitations = 0..;
     for (host, command, wanted) in steps(&text)? {
         let mut command = command.to_owned();
         // What a reader copies from one terminal to another, or from one machine to another.

@@ -153,7 +153,8 @@ pub fn run(filter: &str, options: &Options) -> Result<()> {
         }
         let numax =
             options.program.as_deref().map_or_else(setup::numax, |path| Ok(std::path::absolute(path)?))?;
-        let (title, start) = (format!("others {name}"), Instant::now());
+        let title = format!("others {name}");
+        let start = Instant::now();
         eprintln!("── {title}");
         let (result, skips) = skips::during(|| jobs::skip_if_unavailable(name, test(&numax)));
         let result = result.inspect_err(|error| eprintln!("{error:#}"));

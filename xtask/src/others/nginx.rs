@@ -51,7 +51,8 @@ pub fn reverse_proxy(numax: &Path) -> Result<()> {
 
 /// Starts a node with the runtime's test guest, which can describe its request.
 fn start_node(numax: &Path, home: &Path) -> Result<Node> {
-    let (target, module) = (shell::target_dir().join("test-guests"), home.join("web.wasm"));
+    let target = shell::target_dir().join("test-guests");
+    let module = home.join("web.wasm");
     let mut cargo = shell::cargo();
     cargo.args(["build", "--release", "--locked", "--example=web", "--target=wasm32-wasip2", "--target-dir"]);
     shell::run(cargo.arg(&target).arg("--manifest-path=host/guest/runtime/tests/guests/Cargo.toml"))?;
@@ -83,8 +84,9 @@ impl<'a> Nginx<'a> {
             Command::new("openssl").args(certificate.split(' ')).current_dir(home).stderr(Stdio::null()),
         )?;
         let free = [TcpListener::bind("127.0.0.1:0")?, TcpListener::bind("127.0.0.1:0")?];
-        let (http, https, folder) =
-            (free[0].local_addr()?, free[1].local_addr()?, format!("{}/", home.display()));
+        let http = free[0].local_addr()?;
+        let https = free[1].local_addr()?;
+        let folder = format!("{}/", home.display());
         let mut config = fs::read_to_string(shell::root().join("docs/guides/nginx.conf"))?;
         for (old, new) in [
             ("/run/", &folder),

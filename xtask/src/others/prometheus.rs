@@ -123,7 +123,8 @@ fn panels_have_data(lan: &Lan) -> Result<()> {
 
 /// Each alert has a rule test, and its expression without the threshold returns data from real nodes.
 fn alerts_have_data(lan: &Lan) -> Result<()> {
-    let (tests, loaded) = (read_doc("alerts/numax.test.yml")?, get("rules", &[])?);
+    let tests = read_doc("alerts/numax.test.yml")?;
+    let loaded = get("rules", &[])?;
     for rule in loaded["groups"][0]["rules"].as_array().context("Prometheus loaded no rules")? {
         let (name, query) =
             rule["name"].as_str().zip(rule["query"].as_str()).context("an incomplete rule")?;
@@ -145,8 +146,8 @@ fn alerts_have_data(lan: &Lan) -> Result<()> {
 
 /// The guide's tables have exactly the names and types that a node exports.
 fn guide_lists_the_metrics(lan: &Lan) -> Result<()> {
-    let (page, guide) =
-        (lan.run(1, "curl -fsS http://127.0.0.1:9100/metrics")?, read_doc("guides/monitoring.md")?);
+    let page = lan.run(1, "curl -fsS http://127.0.0.1:9100/metrics")?;
+    let guide = read_doc("guides/monitoring.md")?;
     let exported: BTreeSet<_> =
         page.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' ')).collect();
     let listed: BTreeSet<_> = guide

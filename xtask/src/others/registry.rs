@@ -54,7 +54,8 @@ fn oras() -> Result<PathBuf> {
 }
 
 pub fn with_oras(numax: &Path) -> Result<()> {
-    let (oras, folder) = (oras()?, tempfile::tempdir()?);
+    let oras = oras()?;
+    let folder = tempfile::tempdir()?;
     let home = folder.path();
     let registry = start(home, true)?;
     let host = registry.address.to_string();

@@ -11,7 +11,8 @@ use std::process::Command;
 pub fn from_a_registry(numax: &Path) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let home = folder.path();
-    let (collector, registry) = (Collector::start(home)?, registry::start(home, false)?);
+    let collector = Collector::start(home)?;
+    let registry = registry::start(home, false)?;
     let reference = format!("oci://{}/acme/notes:1", registry.address);
     shell::run(Command::new(numax).arg("push").arg(wasi03::spin_notes(home)?).arg(&reference))?;
 

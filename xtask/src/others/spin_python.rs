@@ -26,8 +26,8 @@ const SDKS: [Sdk; 2] = [
 
 fn build(sdk: &Sdk, home: &Path) -> Result<PathBuf> {
     let folder = home.join(format!("{}-source", sdk.app));
-    let (packages, out) =
-        (home.join(format!("{}-packages", sdk.app)), home.join(format!("{}.wasm", sdk.app)));
+    let packages = home.join(format!("{}-packages", sdk.app));
+    let out = home.join(format!("{}.wasm", sdk.app));
     let mut pip = shell::program("python3");
     pip.args([
         "-m",

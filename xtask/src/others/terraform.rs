@@ -113,7 +113,8 @@ pub fn release() -> Result<()> {
 
 /// Copies a configuration of the example and the provider to host 1.
 fn install(lan: &Lan, configuration: &str) -> Result<()> {
-    let (example, folder) = (shell::root().join(EXAMPLE), lan.folder(1));
+    let example = shell::root().join(EXAMPLE);
+    let folder = lan.folder(1);
     fs::copy(example.join(configuration), folder.join("main.tf"))?;
     fs::copy(example.join("dev.tfrc"), folder.join("dev.tfrc"))?;
     fs::create_dir(folder.join("bin"))?;

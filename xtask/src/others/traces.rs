@@ -11,7 +11,8 @@ pub fn three_nodes(numax: &Path) -> Result<()> {
     let collector = Collector::start(home.path())?;
     setup::toolchain()?;
     let mut a = Node::new(numax, home.path(), "a", &setup::guest(numax, Language::Rust)?)?;
-    let (mut b, mut c) = (a.sibling("b")?, a.sibling("c")?);
+    let mut b = a.sibling("b")?;
+    let mut c = a.sibling("c")?;
     a.flag("--copies", 3);
     a.flag("--copies-wait", "15s");
     a.join(&[]);

@@ -37,10 +37,8 @@ pub fn spin_notes(folder: &Path) -> Result<PathBuf> {
 
 fn composed(service: &Path) -> Result<PathBuf> {
     shell::run(cargo("build", MIDDLEWARE).args(["--example=middleware", "--target=wasm32-wasip2"]))?;
-    let (middleware, out) = (
-        target().join("wasm32-wasip2/debug/examples/middleware.wasm"),
-        service.with_file_name("composed.wasm"),
-    );
+    let middleware = target().join("wasm32-wasip2/debug/examples/middleware.wasm");
+    let out = service.with_file_name("composed.wasm");
     shell::run(cargo("run", MIDDLEWARE).arg("--").args([&middleware, service, &out]))?;
     Ok(out)
 }
@@ -57,7 +55,8 @@ fn wit() -> Result<PathBuf> {
 }
 
 fn python(folder: &Path) -> Result<PathBuf> {
-    let (packages, out) = (folder.join("packages"), folder.join("python.wasm"));
+    let packages = folder.join("packages");
+    let out = folder.join("python.wasm");
     let mut pip = shell::program("python3");
     pip.args([
         "-m",

@@ -10,7 +10,9 @@ use std::path::Path;
 /// twice, and a third node's operator hears that two run with one key.
 pub fn datastore(bench: &Bench) -> Result<()> {
     let node = |name: &str| Node::new(&bench.numax, &bench.home, name, bench.rust()?);
-    let (mut original, mut copied, mut third) = (node("original")?, node("copied")?, node("third")?);
+    let mut original = node("original")?;
+    let mut copied = node("copied")?;
+    let mut third = node("third")?;
     third.join(&[]);
     original.join(&[third.cluster]);
     copied.join(&[third.cluster]);

@@ -13,11 +13,13 @@ use std::time::Duration;
 fn sigkill(bench: &Bench, durability: &str) -> Result<()> {
     let mut node = Node::new(&bench.numax, &bench.home, "alone", bench.rust()?)?;
     node.flag("--durability", durability);
-    let (acknowledged, tried) = (AtomicU64::new(0), AtomicU64::new(0));
+    let acknowledged = AtomicU64::new(0);
+    let tried = AtomicU64::new(0);
     for _ in 0..4 {
         node.launch()?;
         let found = node.state()?.visits;
-        let (least, most) = (acknowledged.load(Ordering::SeqCst), tried.load(Ordering::SeqCst));
+        let least = acknowledged.load(Ordering::SeqCst);
+        let most = tried.load(Ordering::SeqCst);
         ensure!(least <= found && found <= most, "{found} found, {least} acknowledged, {most} tried");
         let stop = AtomicBool::new(false);
         std::thread::scope(|scope| {
@@ -44,7 +46,8 @@ fn sigkill(bench: &Bench, durability: &str) -> Result<()> {
     }
     node.launch()?;
     let found = node.state()?.visits;
-    let (least, most) = (acknowledged.load(Ordering::SeqCst), tried.load(Ordering::SeqCst));
+    let least = acknowledged.load(Ordering::SeqCst);
+    let most = tried.load(Ordering::SeqCst);
     ensure!(least <= found && found <= most, "{found} found, {least} acknowledged, {most} tried");
     Ok(())
 }

@@ -15,7 +15,8 @@ const LENGTH: usize = 300_000;
 /// Answers a request that is as the guests should send it, with its body, and one for `/drip` without end. To any other it
 /// says nothing.
 fn answer(mut stream: &TcpStream) -> io::Result<u64> {
-    let (mut reader, mut head) = (BufReader::new(stream), String::new());
+    let mut reader = BufReader::new(stream);
+    let mut head = String::new();
     while reader.read_line(&mut head)? > 2 {}
     if head.starts_with("PUT /echo?a=1 ") && head.contains("x-asked: 1") {
         let mut body = vec![0; LENGTH];
@@ -50,7 +51,8 @@ pub fn every_language(bench: &Bench) -> Result<()> {
         let mut node = Node::new(&bench.numax, &bench.home, &language, &wasm)?;
         node.flag("--policy", policy.display());
         node.launch()?;
-        let (echo, echoed) = (format!("{origin}/echo?a=1"), format!("\"201 yes {LENGTH}\""));
+        let echo = format!("{origin}/echo?a=1");
+        let echoed = format!("\"201 yes {LENGTH}\"");
         let cases = [
             ("fetch", echo.as_str(), "60000", echoed.as_str()),
             ("fetch", "https://example.com", "60000", r#""network.outbound = [\"https://example.com\"]""#),

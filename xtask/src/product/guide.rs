@@ -66,7 +66,8 @@ impl Reader<'_> {
         let side = |sign: char| -> String {
             lines.lines().filter_map(|line| Some(format!("{}\n", line.strip_prefix([' ', sign])?))).collect()
         };
-        let (file, draft) = (self.folder.join(name), self.bench.home.join("draft"));
+        let file = self.folder.join(name);
+        let draft = self.bench.home.join("draft");
         let text = fs::read_to_string(&file)?;
         ensure!(text.contains(&side('-')), "{name} is:\n{text}");
         fs::write(&draft, text.replacen(&side('-'), &side('+'), 1))?;

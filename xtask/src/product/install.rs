@@ -13,7 +13,8 @@ pub fn installer(bench: &Bench) -> Result<()> {
     if std::env::consts::ARCH != "x86_64" || !shell::exists("curl", "--version") {
         bail!(Unavailable("it needs x86_64 and curl".into()));
     }
-    let (out, home) = (bench.home.join("dist"), bench.home.join("a user"));
+    let out = bench.home.join("dist");
+    let home = bench.home.join("a user");
     let archive = dist::pack(&bench.numax, &out)?;
     let url = mirror::serve(out.clone())?;
     fs::create_dir(&home)?;

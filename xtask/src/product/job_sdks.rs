@@ -59,7 +59,9 @@ fn outcomes(node: &Node, url: &str, connections: &Receiver<TcpStream>) -> Result
 /// Reads one request, and responds with a status. Returns the body, which may have the framing of chunks.
 fn respond(mut stream: TcpStream, status: u16) -> Result<String> {
     stream.set_read_timeout(Some(AGREE))?;
-    let (mut reader, mut head, mut body) = (BufReader::new(&stream), String::new(), String::new());
+    let mut reader = BufReader::new(&stream);
+    let mut head = String::new();
+    let mut body = String::new();
     while !head.ends_with("\r\n\r\n") && reader.read_line(&mut head)? > 0 {}
     match head.to_lowercase().lines().find_map(|line| line.strip_prefix("content-length: ")) {
         Some(length) => drop(reader.take(length.parse()?).read_to_string(&mut body)?),

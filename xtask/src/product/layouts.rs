@@ -46,7 +46,8 @@ pub fn on_two_nodes(bench: &Bench) -> Result<()> {
     let mut dev = shell::program(&bench.numax);
     dev.current_dir(&folder).env("XDG_DATA_HOME", &bench.home);
     let mut dev = Foreground::start(dev.args(["dev", "--nodes", "2", "--http", "127.0.0.1:0"]))?;
-    let (a, b) = (dev.url()?, dev.url()?);
+    let a = dev.url()?;
+    let b = dev.url()?;
     dev.says("runs after")?;
     errors(&a, &b).and_then(|()| layouts(&mut dev, &a, &b)).with_context(|| dev.stop().to_owned())?;
     ensure!(dev.stop().contains("1 │ as told"), "the panic does not name its node:\n{}", dev.stop());

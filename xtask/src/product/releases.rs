@@ -44,7 +44,8 @@ pub fn cluster_follows(bench: &Bench) -> Result<()> {
     let one = site.timed_deploy(&alone, "1")?;
     alone.kill()?;
     let a = site.node("a", None)?;
-    let (b, mut c) = (site.node("b", Some(&a))?, site.node("c", Some(&a))?);
+    let b = site.node("b", Some(&a))?;
+    let mut c = site.node("c", Some(&a))?;
     let three = site.timed_deploy(&a, "1")?;
     eprintln!(
         "after {compiling:.1?} of compiling, the app reached one node in {one:.1?} and three in {three:.1?}"
@@ -54,7 +55,8 @@ pub fn cluster_follows(bench: &Bench) -> Result<()> {
     let stop = AtomicBool::new(false);
     let (d, visits) = scope(|scope| {
         let load = |node: &Node| {
-            let (address, stop) = (node.http, &stop);
+            let address = node.http;
+            let stop = &stop;
             scope.spawn(move || visit_until(address, stop))
         };
         let mut clients = vec![load(&a), load(&b)];
@@ -84,7 +86,8 @@ pub fn cluster_follows(bench: &Bench) -> Result<()> {
     let current = site.json(&a, "releases")?["modules"][0]["releases"][0].clone();
     ensure!(current["number"] == 3, "the current release is {current}");
     for node in nodes {
-        let (page, module) = (node.ask("GET", "/version")?.body, site.json(node, "modules")?[0].clone());
+        let page = node.ask("GET", "/version")?.body;
+        let module = site.json(node, "modules")?[0].clone();
         ensure!(
             page == "1" && module["version"] == current["id"],
             "{} serves {page:?} with {module}",

@@ -52,7 +52,8 @@ pub fn four_calls(bench: &Bench) -> Result<()> {
 
 /// Makes the project with `numax new`, and gives its folder.
 fn project(bench: &Bench, language: Language) -> Result<PathBuf> {
-    let ((lang, source), folder) = (language.template(), bench.home.join(language.name()));
+    let (lang, source) = language.template();
+    let folder = bench.home.join(language.name());
     shell::output(shell::program(&bench.numax).arg("new").arg(&folder).args(["--lang", lang]))?;
     let depend = |file: &str, before: &str, package: &str| {
         let text = fs::read_to_string(folder.join(file))?;

@@ -36,7 +36,8 @@ impl Load {
     fn write(&self, writer: u64, node: &Node) -> Result<Registers> {
         let mut written = Registers::new();
         for round in (0..).take_while(|_| !self.stop.load(SeqCst)) {
-            let (mut keys, value) = (vec![format!("order:{writer}-{round}")], format!("round {round}"));
+            let mut keys = vec![format!("order:{writer}-{round}")];
+            let value = format!("round {round}");
             if self.period_is_over.load(SeqCst) {
                 // No two writers share a key. Each jumps around in the prefix, and so races with the undo.
                 let deleted = cart(round % OVERWRITTEN_PER_WRITER * 997 % (KEYS / 3) * 3 + writer);

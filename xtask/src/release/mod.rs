@@ -171,7 +171,8 @@ mod tests {
 
     #[test]
     fn a_skip_that_is_not_listed_fails_its_step() {
-        let (listed, unreached) = ("the growth check (it needs 20 minutes)", "nginx (not reached in time)");
+        let listed = "the growth check (it needs 20 minutes)";
+        let unreached = "nginx (not reached in time)";
         for (skips, status) in [
             (&[][..], Status::Passed),
             (&[listed], Status::Partial),

@@ -106,7 +106,8 @@ fn serve_dns(lan: &Lan, service: &Value, pod: &Value) -> Result<Process> {
         let target = format!("{}.{domain}", pod_name(host));
         write!(line, " --host-record={target},{}", address(host))?;
         for port in items(&spec["ports"]) {
-            let (name, protocol) = (text(&port["name"])?, text(&port["protocol"])?.to_lowercase());
+            let name = text(&port["name"])?;
+            let protocol = text(&port["protocol"])?.to_lowercase();
             write!(line, " --srv-host=_{name}._{protocol}.{domain},{target},{}", port["port"])?;
         }
     }
@@ -115,7 +116,8 @@ fn serve_dns(lan: &Lan, service: &Value, pod: &Value) -> Result<Process> {
 
 /// Prepares a pod's root folder and starts its container. The container's user can write only to volumes.
 fn start(lan: &Lan, host: u8, spec: &Value) -> Result<Process> {
-    let (container, security) = (&spec["containers"][0], &spec["securityContext"]);
+    let container = &spec["containers"][0];
+    let security = &spec["securityContext"];
     // The mounts are private to this process. Only a program that is not static needs the libraries.
     let mut script = format!(
         "set -e; umask 022; mkdir -p root/etc root/proc root/dev/shm root/usr/local/bin
@@ -135,7 +137,8 @@ fn start(lan: &Lan, host: u8, spec: &Value) -> Result<Process> {
     for (name, value) in &variables {
         write!(script, " {name}={}", shlex::try_quote(value)?)?;
     }
-    let (user, group) = (&security["runAsUser"], &security["runAsGroup"]);
+    let user = &security["runAsUser"];
+    let group = &security["runAsGroup"];
     write!(
         script,
         " $(command -v unshare) --root root --wd /data --setuid {user} --setgid {group} {PROGRAM}"

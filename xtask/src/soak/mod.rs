@@ -100,7 +100,9 @@ fn soak(options: &Options, numax: &Path, home: &Path) -> Result<()> {
 
     let start = Instant::now();
     let faults = std::thread::scope(|scope| {
-        let (shared, targets, counts) = (&shared, &targets, &counts);
+        let shared = &shared;
+        let targets = &targets;
+        let counts = &counts;
         for index in 0..targets.len() {
             scope.spawn(move || load::write(shared, targets, index, interval, counts));
         }

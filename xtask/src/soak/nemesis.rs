@@ -121,7 +121,8 @@ impl Victim {
         let Some(disk) = &self.small_disk else { bail!("{} has the machine's disk", self.node.name) };
         let lasts = Duration::from_millis(1_000 + random.up_to(5_000));
         let start = Instant::now();
-        let (mut answered, mut silent) = (0_u64, None);
+        let mut answered = 0_u64;
+        let mut silent = None;
         while start.elapsed() < lasts && silent.is_none() {
             disk.fill(0);
             match self.node.ask("GET", "/") {

@@ -14,13 +14,15 @@ use std::path::Path;
 /// All their packets pass through the `network`.
 pub fn start(numax: &Path, home: &Path, count: usize, network: &Network) -> Result<Vec<Victim>> {
     // The nodes get copies, so that a build in the checkout cannot disturb a long run.
-    let (built, visits) = (setup::guest(numax, setup::Language::Rust)?, home.join("visits.wasm"));
+    let built = setup::guest(numax, setup::Language::Rust)?;
+    let visits = home.join("visits.wasm");
     fs::copy(&built, &visits)?;
     fs::copy(built.with_extension("policy.toml"), visits.with_extension("policy.toml"))?;
     let hostile = setup::component(numax, "bench/guests/hostile")?;
     let peers = home.join("peers.txt");
 
-    let (mut victims, mut addresses) = (Vec::new(), Vec::new());
+    let mut victims = Vec::new();
+    let mut addresses = Vec::new();
     for index in 0..count {
         let mut node = Node::new(numax, home, &format!("n{index}"), &visits)?;
         let module = node.data.with_file_name("hostile.wasm");

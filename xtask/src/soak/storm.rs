@@ -55,7 +55,8 @@ impl Storm<'_> {
         let suffered = std::thread::scope(|scope| {
             for target in &targets {
                 for _ in 0..CLIENTS {
-                    let (shared, random) = (&shared, Random::new(random.next()));
+                    let shared = &shared;
+                    let random = Random::new(random.next());
                     scope.spawn(move || work(shared, target, random, || !shared.stop.load(Ordering::SeqCst)));
                 }
             }

@@ -45,7 +45,8 @@ pub fn run(options: &Options) -> Result<()> {
         return run_changed(revision, options.jobs);
     }
     let dashboard = setup::dashboard();
-    let (mut tier, mut steps) = (Tier::load(options.full)?, Steps::default());
+    let mut tier = Tier::load(options.full)?;
+    let mut steps = Steps::default();
     if options.full {
         // The other steps enable `experimental-crdts`, which releases lack.
         steps.run("clippy, release features", || clippy(&["--package=numax-cli"], dashboard));

@@ -251,7 +251,8 @@ mod tests {
         };
         let mut command = program.command();
         command.arg("--exact").args(tests);
-        let (job, mut tally) = (Job::new("nested", command).run().unwrap(), Tally::default());
+        let job = Job::new("nested", command).run().unwrap();
+        let mut tally = Tally::default();
         program.count(job, &mut tally);
         tally
     }

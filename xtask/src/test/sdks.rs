@@ -19,7 +19,8 @@ const SUITES: [(Language, &str, &str); 6] = [
 /// Runs the suites of those of these languages that this machine has. Their test nodes run in the program, so this builds it first.
 pub fn run(languages: &[Language], tier: &mut Tier, width: u8) -> Result<()> {
     let numax = setup::numax()?;
-    let (mut suites, mut tally) = (Vec::new(), Tally::default());
+    let mut suites = Vec::new();
+    let mut tally = Tally::default();
     for (language, name, arguments) in
         SUITES.into_iter().filter(|(language, ..)| languages.contains(language))
     {

@@ -12,7 +12,8 @@ impl wasip3::exports::http::handler::Guest for Hello {
         let headers = [("content-type", "text/plain; charset=utf-8"), ("content-length", "13")];
         let headers = Fields::from_list(&headers.map(|(name, value)| (name.into(), value.into())));
         let headers = headers.map_err(|_| ErrorCode::InternalError(None))?;
-        let ((mut body, contents), (end, trailers)) = (wit_stream::new(), wit_future::new(|| Ok(None)));
+        let (mut body, contents) = wit_stream::new();
+        let (end, trailers) = wit_future::new(|| Ok(None));
         wasip3::spawn(async move {
             body.write_all(b"Hello, world!".into()).await;
             drop((body, end));

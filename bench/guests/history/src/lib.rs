@@ -9,7 +9,8 @@ numax::on!(http => handle);
 
 fn handle(request: Request) -> Result<String> {
     let (first, count) = request.uri().path()[1..].split_once('/').unwrap_or_default();
-    let (first, count) = (first.parse().unwrap_or(0_u64), count.parse().unwrap_or(0_u64));
+    let first = first.parse().unwrap_or(0_u64);
+    let count = count.parse().unwrap_or(0_u64);
     let mut random = RandomState::new().hash_one(first) | 1;
     for number in first..first + count {
         let mut value = Vec::with_capacity(400);

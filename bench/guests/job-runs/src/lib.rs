@@ -27,7 +27,9 @@ fn handle(request: Request) -> Result<(u16, String)> {
     let Some(path) = request.uri().path().strip_prefix("/enqueue/") else { return counts::handle(request) };
     let mut parts = path.split('/');
     let mut number = || parts.next().unwrap_or_default().parse::<u64>();
-    let (first, count, delay) = (number()?, number()?, Duration::from_millis(number()?));
+    let first = number()?;
+    let count = number()?;
+    let delay = Duration::from_millis(number()?);
     let receiver = parts.next().map(str::to_owned);
     for number in first..first + count {
         let job = WORK.delay(delay);

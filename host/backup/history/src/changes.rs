@@ -69,7 +69,8 @@ impl Timeline {
         if filter.from_ms > self.latest_ms() {
             return Err(HistoryError::Future { at_ms: filter.from_ms, now_ms: self.now_ms });
         }
-        let (mut searched, mut bases) = (Searched::default(), Vec::new());
+        let mut searched = Searched::default();
+        let mut bases = Vec::new();
         for found in self.bases() {
             match found {
                 Ok(found) => bases.extend(found),
@@ -78,8 +79,11 @@ impl Timeline {
         }
         bases.sort_by_key(|base| base.time_ms());
         let first = bases.iter().rposition(|base| base.time_ms() < filter.from_ms).unwrap_or(0);
-        let (scope, mut listed) = (Scope::Key(filter.key.clone()), VersionVector::new());
-        let (mut start_ms, mut gap_after_ms, mut clock_note) = (None, None, None);
+        let scope = Scope::Key(filter.key.clone());
+        let mut listed = VersionVector::new();
+        let mut start_ms = None;
+        let mut gap_after_ms = None;
+        let mut clock_note = None;
         for base in bases.iter().skip(first) {
             if gap_after_ms.is_some_and(|ms| base.time_ms() <= ms) {
                 continue;
@@ -165,7 +169,8 @@ impl Window<'_> {
         if !self.wants(batch) {
             return Ok(self.rows.apply(batch)?);
         }
-        let (key, time_ms) = (&self.filter.key, batch.hlc.ms());
+        let key = &self.filter.key;
+        let time_ms = batch.hlc.ms();
         let touched =
             self.filter.kinds.iter().filter(|kind| batch.ops.iter().any(|op| op.kind.public() == **kind));
         let before = self.rows.view()?;

@@ -51,7 +51,8 @@ impl Cut {
 
     /// Takes the next batch of the log. Returns whether it is to be applied.
     pub(crate) fn take(&mut self, header: &BatchHeader) -> bool {
-        let (dot, ms) = (header.dot(), header.hlc.ms());
+        let dot = header.dot();
+        let ms = header.hlc.ms();
         self.latest_ms = self.latest_ms.max(ms);
         if self.logged.covers(dot) {
             if self.base.covers(dot) {

@@ -139,15 +139,17 @@ impl KvRead for Layers {
         back: bool,
         limit: usize,
     ) -> Result<Vec<(Bytes, Bytes)>, KvError> {
-        let (mut found, mut done, mut step) = (Vec::new(), None::<Bytes>, limit);
+        let mut found = Vec::new();
+        let mut done = None::<Bytes>;
+        let mut step = limit;
         while !scan_goes_on(&found, limit) {
             let rest = match done.as_deref() {
                 None => keys,
                 Some(done) if back => (keys.0, Bound::Excluded(done)),
                 Some(done) => (Bound::Excluded(done), keys.1),
             };
-            let (changes, base) =
-                (self.changes.scan(table, rest, back, step)?, self.base.scan(table, rest, back, step)?);
+            let changes = self.changes.scan(table, rest, back, step)?;
+            let base = self.base.scan(table, rest, back, step)?;
             // Beyond the last row of a layer that has more, the other layer alone is not the truth.
             let ends = [&changes, &base].into_iter().filter(|rows| scan_goes_on(rows, step));
             let ends = ends.filter_map(|rows| rows.last()).map(|(key, _)| key.clone());
@@ -179,7 +181,8 @@ mod tests {
 
     #[test]
     fn layers_read_like_one_engine_in_memory_and_on_disk() {
-        let (dir, mut random) = (tempfile::tempdir().unwrap(), ChaCha8Rng::seed_from_u64(1));
+        let dir = tempfile::tempdir().unwrap();
+        let mut random = ChaCha8Rng::seed_from_u64(1);
         let mut batch = || {
             let mut batch = WriteBatch::new();
             for _ in 0..60 {
@@ -193,7 +196,8 @@ mod tests {
         };
         let base = Arc::new(MemBackend::new());
         base.commit(batch()).unwrap();
-        let (model, before) = (base.snapshot(), fingerprint(&*base, drop).unwrap());
+        let model = base.snapshot();
+        let before = fingerprint(&*base, drop).unwrap();
         let layered = Layered::new(base.clone(), dir.path());
         for round in 0..6 {
             if round == 3 {
@@ -203,8 +207,8 @@ mod tests {
             model.commit(batch.clone()).unwrap();
             layered.commit(batch).unwrap();
             assert_eq!(layered.disk_bytes() > 0, round >= 3);
-            let (view, some) =
-                (layered.view().unwrap(), (Bound::Included(&[20][..]), Bound::Excluded(&[70][..])));
+            let view = layered.view().unwrap();
+            let some = (Bound::Included(&[20][..]), Bound::Excluded(&[70][..]));
             for (keys, back, limit) in
                 [(ALL_KEYS, false, usize::MAX), (some, false, 1), (some, true, 3), (some, true, 99)]
             {

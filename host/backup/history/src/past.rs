@@ -122,7 +122,10 @@ impl Timeline {
         if at_ms > self.latest_ms() {
             return Err(HistoryError::Future { at_ms, now_ms: self.now_ms });
         }
-        let (mut next_base_ms, mut gap_after_ms, mut written_ms, mut failure) = (None, None, None, None);
+        let mut next_base_ms = None;
+        let mut gap_after_ms = None;
+        let mut written_ms = None;
+        let mut failure = None;
         for bases in self.bases() {
             let mut bases = bases.unwrap_or_else(|error| {
                 failure.get_or_insert(error);
@@ -179,7 +182,8 @@ impl Timeline {
         let mut rows = Rebuilder::new(Arc::new(Layered::new(opened.rows.clone(), &self.scratch)))?;
         let followed =
             self.follow((base, &opened), at_ms, scope, progress, &mut |batch, _| Ok(rows.apply(&batch)?))?;
-        let (cut, gap_after_ms) = (followed.cut, followed.gap_after_ms);
+        let cut = followed.cut;
+        let gap_after_ms = followed.gap_after_ms;
         if cut.base_ms > at_ms {
             return Ok(Err(Unfit::HoldsWriteOf(cut.base_ms)));
         }
@@ -225,7 +229,8 @@ impl Timeline {
         progress: Progress<'_>,
         visit: &mut dyn FnMut(&Batch) -> Result<(), HistoryError>,
     ) -> Result<(), HistoryError> {
-        let (mut seen, mut skimmer) = (past.vector().clone(), Skimmer::default());
+        let mut seen = past.vector().clone();
+        let mut skimmer = Skimmer::default();
         let mut take = |seen: &mut VersionVector, bytes: &[u8]| {
             self.check_cancelled()?;
             let (header, ops) = skimmer.read(bytes)?;

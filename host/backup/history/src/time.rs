@@ -35,7 +35,8 @@ pub struct Time {
 /// # Errors
 /// What is wrong with the text, and what to write instead.
 pub fn parse_time(text: &str, now_ms: u64) -> Result<Time, String> {
-    let (shown, lower) = (String::from_iter(text.chars().take(100)), text.trim().to_ascii_lowercase());
+    let shown = String::from_iter(text.chars().take(100));
+    let lower = text.trim().to_ascii_lowercase();
     let exact = match lower.strip_suffix("ago") {
         Some(duration) => duration_ms(duration).map(|ms| now_ms.saturating_sub(ms)),
         None if lower == "now" => Some(now_ms),
@@ -170,7 +171,8 @@ fn fields(text: &str, form: &str) -> Option<Parsed> {
 
 /// Parses whole numbers with units, such as `1h30m` or `2 days`.
 fn duration_ms(text: &str) -> Option<u64> {
-    let (mut rest, mut total) = (text.trim(), None);
+    let mut rest = text.trim();
+    let mut total = None;
     while !rest.is_empty() {
         let (number, after) = rest.split_at(rest.find(|letter: char| !letter.is_ascii_digit())?);
         let after = after.trim_start();

@@ -146,8 +146,8 @@ impl Timeline {
         visit: &mut dyn FnMut(Batch, usize) -> Result<(), HistoryError>,
     ) -> Result<Followed, HistoryError> {
         let node = self.datastore.as_ref().map(|datastore| datastore.recorded.node);
-        let (mut cut, mut skimmer) =
-            (Cut::new(&opened.vector, opened.time_ms, until_ms, node), Skimmer::default());
+        let mut cut = Cut::new(&opened.vector, opened.time_ms, until_ms, node);
+        let mut skimmer = Skimmer::default();
         let mut take = |cut: &mut Cut, bytes: &[u8]| {
             self.check_cancelled()?;
             let (header, ops) = skimmer.read(bytes)?;
@@ -212,7 +212,8 @@ pub(crate) fn read_segment(
     mut visit: impl FnMut(&[u8]) -> Result<(), HistoryError>,
 ) -> Result<(), HistoryError> {
     let start = all.first().map_or(0, |first| first.positions().start);
-    let (total, mut reported) = (all.last().map_or(0, |last| last.positions().end - start), 0);
+    let total = all.last().map_or(0, |last| last.positions().end - start);
+    let mut reported = 0;
     segment.batches(|position, bytes| {
         if position >= reported + REPORT_BYTES {
             reported = position;

@@ -47,7 +47,8 @@ pub(crate) fn write_rows(
     is_closed: impl Fn() -> bool,
     progress: Progress<'_>,
 ) -> Result<Counts, SnapshotError> {
-    let (made, mut counts) = (numax_store::open(engine, draft.path(), None)?, Counts::default());
+    let made = numax_store::open(engine, draft.path(), None)?;
+    let mut counts = Counts::default();
     let mut filler = Filler::new(&*made);
     // A snapshot of rows that are lost would look sound, and push good ones out.
     view.copy_folded::<SnapshotError>(|row| {

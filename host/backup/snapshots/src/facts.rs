@@ -154,7 +154,8 @@ impl Contents {
         let unreadable = |error| damaged(file, format!("it cannot be read: {error}"));
         let found = serde_json::from_slice::<Version>(text).map_err(unreadable)?.numax_facts;
         if found > VERSION {
-            let (what, program) = (file.to_owned(), "a newer numax".to_owned());
+            let what = file.to_owned();
+            let program = "a newer numax".to_owned();
             return Err(SnapshotError::Newer { what, found: found.into(), want: VERSION.into(), program });
         }
         serde_json::from_slice(text).map_err(unreadable)

@@ -96,7 +96,8 @@ impl Piece<'_> {
         if self.hash.is_some_and(|want| *want == *hash.to_hex()) {
             return Ok(());
         }
-        let (start, end) = (self.offset, self.offset + self.len as u64);
+        let start = self.offset;
+        let end = self.offset + self.len as u64;
         Err(damaged(
             from.name_of(self.name),
             format!("bytes {start} to {end} do not match the hash in the manifest"),
@@ -212,7 +213,8 @@ pub(crate) fn read(
     file: &FileEntry,
     from: &dyn Source,
 ) -> Result<Vec<u8>, SnapshotError> {
-    let (only, mut content) = (Manifest { files: vec![file.clone()], ..manifest.clone() }, Vec::new());
+    let only = Manifest { files: vec![file.clone()], ..manifest.clone() };
+    let mut content = Vec::new();
     for piece in pieces(&only, from)? {
         piece.verify(from, &mut Vec::new(), |block, _| {
             content.extend_from_slice(block);
@@ -263,7 +265,8 @@ pub(crate) fn copy(
 
 /// All files below a directory.
 pub(crate) fn walk(dir: &Path) -> Result<Vec<PathBuf>, SnapshotError> {
-    let (mut files, mut dirs) = (Vec::new(), vec![dir.to_path_buf()]);
+    let mut files = Vec::new();
+    let mut dirs = vec![dir.to_path_buf()];
     while let Some(dir) = dirs.pop() {
         for entry in fs::read_dir(&dir).map_err(failed("listing", &dir))? {
             let entry = entry.map_err(failed("listing", &dir))?;

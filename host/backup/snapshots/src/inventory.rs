@@ -84,7 +84,8 @@ impl Inventory {
     /// The newest snapshot with batches beyond `writes`. One from before a rollback counts only if it is not among the newest `keep`.
     #[must_use]
     pub fn last_copy(&self, keep: usize, writes: VersionVector) -> Option<&Snapshot> {
-        let (mut last_copies, newest) = (LastCopies::beyond(writes), self.own.values().next_back()?);
+        let mut last_copies = LastCopies::beyond(writes);
+        let newest = self.own.values().next_back()?;
         let found = self.own.values().rev().enumerate().find(|(newer, entry)| {
             let is_expected = newest
                 .facts
@@ -108,7 +109,8 @@ impl Inventory {
         writes: VersionVector,
         scratch: &Path,
     ) -> Result<(), SnapshotError> {
-        let (mut last_copies, mut removable) = (LastCopies::beyond(writes), Vec::new());
+        let mut last_copies = LastCopies::beyond(writes);
+        let mut removable = Vec::new();
         for (newer, (id, entry)) in self.own.iter_mut().rev().enumerate() {
             if newer >= keep && entry.writes.is_none() {
                 match entry.snapshot.writes(scratch, &quiet) {

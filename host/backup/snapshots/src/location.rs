@@ -59,7 +59,8 @@ impl Location {
             }
             Self::Bucket(url) => {
                 let (prefix, id) = url.prefix.rsplit_once('/').unwrap_or(("", &url.prefix));
-                let (prefix, id) = (prefix.to_string(), id.to_string());
+                let prefix = prefix.to_string();
+                let id = id.to_string();
                 (!id.is_empty()).then_some((Self::Bucket(BucketUrl { prefix, ..url }), id))
             }
         }

@@ -124,7 +124,8 @@ impl Repository {
         options: &CreateOptions,
         is_cancelled: &dyn Fn() -> bool,
     ) -> Result<Snapshot, SnapshotError> {
-        let (draft, engine) = (self.0.begin()?, options.engine.unwrap_or_default());
+        let draft = self.0.begin()?;
+        let engine = options.engine.unwrap_or_default();
         let counts = create::write_rows(&draft, rows, engine, options, is_cancelled, &quiet)?;
         let manifest = Manifest::new(created_ms, options.cluster.clone(), node, engine, counts);
         let manifest = draft.seal(manifest, &quiet)?;

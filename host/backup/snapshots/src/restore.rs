@@ -125,7 +125,8 @@ impl Snapshot {
             }
             before_switch(&StateView::new(to.view()?)?)
         })?;
-        let (id, engine) = (&manifest.id, engine.name());
+        let id = &manifest.id;
+        let engine = engine.name();
         tracing::info!(id, datastore = %datastore.display(), engine, "a snapshot was restored");
         Ok(Restored { replaced, other_node, local_skipped })
     }

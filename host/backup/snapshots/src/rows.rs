@@ -63,7 +63,8 @@ impl Snapshot {
         progress: Progress<'_>,
         mut visit: impl FnMut(Row) -> Result<(), SnapshotError>,
     ) -> Result<(), SnapshotError> {
-        let (copy, mut rows) = (self.open_copy(scratch, progress)?, 0);
+        let copy = self.open_copy(scratch, progress)?;
+        let mut rows = 0;
         for table in Table::ALL {
             for_each_row(&*copy.engine, table, |key, value| {
                 rows += 1;

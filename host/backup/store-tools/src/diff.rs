@@ -116,7 +116,8 @@ fn read(store: &Store, kind: Kind, key: &Key) -> Result<BTreeMap<Bytes, Compared
 
 /// Whether what differs is only a matter of batches that one side lacks.
 fn is_behind(a: &Compared, b: &Compared, va: &VersionVector, vb: &VersionVector) -> bool {
-    let (a_has_all, b_has_all) = (va.covers_vector(vb), vb.covers_vector(va));
+    let a_has_all = va.covers_vector(vb);
+    let b_has_all = vb.covers_vector(va);
     if a.text.is_some() || b.text.is_some() {
         return !(a_has_all && b_has_all);
     }
@@ -135,10 +136,12 @@ pub fn diff(
     options: &Options,
     mut progress: impl FnMut(u64),
 ) -> Result<Comparison, DatastoreError> {
-    let (mut differences, mut values) = (Vec::new(), 0);
+    let mut differences = Vec::new();
+    let mut values = 0;
     'all: for kind in &options.kinds {
         let next = |store: &Store, after: Option<&Key>| store.rows().next_key(*kind, &options.prefix, after);
-        let (mut in_a, mut in_b) = (next(a, None)?, next(b, None)?);
+        let mut in_a = next(a, None)?;
+        let mut in_b = next(b, None)?;
         loop {
             let order = match (&in_a, &in_b) {
                 (None, None) => break,
@@ -146,7 +149,8 @@ pub fn diff(
                 (None, Some(_)) => Ordering::Greater,
                 (Some(in_a), Some(in_b)) => in_a.cmp(in_b),
             };
-            let (of_a, of_b) = (order != Ordering::Greater, order != Ordering::Less);
+            let of_a = order != Ordering::Greater;
+            let of_b = order != Ordering::Less;
             let Some(key) = (if of_a { in_a.clone() } else { in_b.clone() }) else { break };
             kind.stored().try_for_each(|kind| value(a, b, kind, &key, &mut differences))?;
             values += 1;
@@ -176,7 +180,8 @@ pub fn diff(
         let wrong = differences.iter_mut().filter(|difference| difference.verdict != Verdict::Behind);
         wrong.for_each(|difference| difference.verdict = whose.unwrap_or(difference.verdict));
     }
-    let (a_lacks, b_lacks) = (lacks(a.vector(), b.vector()), lacks(b.vector(), a.vector()));
+    let a_lacks = lacks(a.vector(), b.vector());
+    let b_lacks = lacks(b.vector(), a.vector());
     Ok(Comparison { a_lacks, b_lacks, differences, values })
 }
 
@@ -188,11 +193,13 @@ fn value(
     key: &Key,
     out: &mut Vec<Difference>,
 ) -> Result<(), DatastoreError> {
-    let (in_a, in_b) = (read(a, kind, key)?, read(b, kind, key)?);
+    let in_a = read(a, kind, key)?;
+    let in_b = read(b, kind, key)?;
     let names: BTreeSet<&Bytes> = in_a.keys().chain(in_b.keys()).collect();
     for name in names {
         let nothing = Compared { name: String::new(), writes: Vec::new(), text: None };
-        let (of_a, of_b) = (in_a.get(name).unwrap_or(&nothing), in_b.get(name).unwrap_or(&nothing));
+        let of_a = in_a.get(name).unwrap_or(&nothing);
+        let of_b = in_b.get(name).unwrap_or(&nothing);
         if of_a == of_b {
             continue;
         }
@@ -281,7 +288,9 @@ impl Comparison {
     pub fn lines(&self, a: &Store, b: &Store, all: bool) -> Vec<String> {
         let side = |name: &str, store: &Store| {
             let batches: u64 = store.vector().iter().map(|(_, seq)| seq).sum();
-            let (path, node, engine) = (store.path(), store.node().short(), store.engine());
+            let path = store.path();
+            let node = store.node().short();
+            let engine = store.engine();
             format!("{name}  {path}: node {node}, {engine}, {batches} batches")
         };
         let mut lines = vec![side("A", a), side("B", b)];

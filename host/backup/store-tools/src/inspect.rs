@@ -123,13 +123,15 @@ pub(crate) fn shown_json(writes: &[Write]) -> Json {
 pub(crate) fn rows(store: &Store, kind: Kind, key: &Key) -> Result<Vec<(Bytes, Row)>, DatastoreError> {
     let value = store.rows().value(kind, key);
     let page_rows = if kind == Kind::BLOB_CHUNKS { PAGE_CHUNKS } else { usize::MAX };
-    let (mut all, mut rest) = (Vec::new(), Some(Range::default()));
+    let mut all = Vec::new();
+    let mut rest = Some(Range::default());
     while let Some(range) = rest {
         let page = value.scan(&range, page_rows)?;
         rest = page.last().filter(|_| page.len() == page_rows).map(|(sub, _)| range.behind(sub));
         for (sub, row) in page {
             let mut facts = describe(kind, &value, &sub, &row)?;
-            let (name, bytes) = (row_name(kind, &sub, &facts), (sub.len() + row.len()) as u64);
+            let name = row_name(kind, &sub, &facts);
+            let bytes = (sub.len() + row.len()) as u64;
             if let RowFacts::Writes { name, writes } = &mut facts {
                 writes
                     .iter_mut()

@@ -113,7 +113,8 @@ pub fn keys(store: &Store, query: &KeyQuery) -> Result<KeyPage, DatastoreError> 
         unescape(&query.prefix).map_err(|error| DatastoreError::Usage(format!("PREFIX: {error}")))?;
     let family = query.family.as_deref();
     let mut families = if query.local { Family::searched(family)? } else { Family::listed(family)? };
-    let (mut after, mut file) = (None, None);
+    let mut after = None;
+    let mut file = None;
     if let Some(cursor) = query.cursor.as_deref().filter(|cursor| !cursor.is_empty()) {
         let (name, last) = cursor.split_once(' ').ok_or_else(DatastoreError::invalid_cursor)?;
         let (name, position) = name.split_once('@').map_or((name, None), |(name, at)| (name, Some(at)));
@@ -200,7 +201,8 @@ pub fn families_of(
     name: &str,
     only: Option<&str>,
 ) -> Result<Vec<&'static str>, DatastoreError> {
-    let (key, mut found) = (key(name)?, Vec::new());
+    let key = key(name)?;
+    let mut found = Vec::new();
     for family in Family::searched(only)? {
         found.extend(family.has(store, &key)?.then(|| family.name()));
     }
@@ -217,7 +219,8 @@ fn absent(name: &str, family: Option<&str>) -> String {
 /// # Errors
 /// When nothing does, and as [`keys`].
 pub fn values(store: &Store, name: &str, query: &ValueQuery) -> Result<ValueFacts, DatastoreError> {
-    let (key, family) = (key(name)?, query.family.as_deref());
+    let key = key(name)?;
+    let family = query.family.as_deref();
     let (lines, json) = if query.rows {
         rows(store, &key, &kinds(family)?, query)?
     } else {
@@ -244,7 +247,8 @@ pub fn past_values(
     family: Option<&str>,
     notes: &[String],
 ) -> Result<ValueFacts, DatastoreError> {
-    let (at, warnings) = (time(store.now_ms()), notes.iter().map(|note| format!("\n{WARNING}{note}")));
+    let at = time(store.now_ms());
+    let warnings = notes.iter().map(|note| format!("\n{WARNING}{note}"));
     let (lines, mut json) = whole(store, &key(name)?, &Family::listed(family)?, false)?;
     if lines.is_empty() {
         let among = family.map(|family| format!(" among the {family}")).unwrap_or_default();
@@ -268,7 +272,8 @@ fn whole(
     families: &[Family],
     unset: bool,
 ) -> Result<(Vec<String>, Vec<Json>), DatastoreError> {
-    let (name, mut found) = (escape(key.as_bytes()), (Vec::new(), Vec::new()));
+    let name = escape(key.as_bytes());
+    let mut found = (Vec::new(), Vec::new());
     for family in families {
         // Released clients expect the same unset families as before.
         let is_extended = matches!(family, Family::Replicated(Kind::Other(_))) && families.len() > 1;

@@ -47,7 +47,8 @@ pub fn migrate(
         return Ok(Migrated { from, to, rows: None });
     }
     let generations = FsGenerations::open(&dir.join(ROWS), from, None)?;
-    let (old, new) = (generations.current(), generations.begin_with(to)?);
+    let old = generations.current();
+    let new = generations.begin_with(to)?;
     copy_rows(&*old, &*new)?;
     let want = fingerprint(&*old, &mut progress)?;
     if fingerprint(&*new, progress)? != want {

@@ -159,8 +159,10 @@ fn make(
     let generations = Arc::new(FsGenerations::open(&draft.join(ROWS), engine, None)?);
     let mut core = Core::open(CoreConfig::new(node), Arc::new(FsDisk::open(draft)?), generations, now_ms())?;
     let position = base.map_or(0, |base| base.view.position());
-    let (mut applier, mut applied) = (Applier::default(), Ok(()));
-    let (mut local, mut dots) = (BTreeMap::<Bytes, Option<Bytes>>::new(), Vec::<Dot>::new());
+    let mut applier = Applier::default();
+    let mut applied = Ok(());
+    let mut local = BTreeMap::<Bytes, Option<Bytes>>::new();
+    let mut dots = Vec::<Dot>::new();
     salvage(log, LOG, |end, record| {
         if end > position {
             local.extend(record.local);
@@ -200,7 +202,8 @@ fn loss(log: &Salvaged, position: u64, has_gap: bool, is_missing: bool, left_out
         )
     } else {
         let damage = log.damaged.iter().find(|damage| damage.position >= position)?;
-        let (file, offset) = (&damage.file, damage.offset);
+        let file = &damage.file;
+        let offset = damage.offset;
         format!(
             "the log is damaged in {file} at byte {offset}: the writes there are lost here, unless a peer has them"
         )

@@ -79,7 +79,8 @@ impl Store {
     /// When its rows cannot be read.
     pub fn of(replica: &Replica, dir: &Path) -> Result<Self, DatastoreError> {
         let view = replica.view().map_err(|error| DatastoreError::Rows(error.to_string()))?;
-        let (disk, path) = (Arc::new(FsDisk::open(dir)?), dir.display().to_string());
+        let disk = Arc::new(FsDisk::open(dir)?);
+        let path = dir.display().to_string();
         Ok(Self {
             view,
             disk: Some(disk),

@@ -102,7 +102,8 @@ fn last_reserved_key() -> Result<Key, DatastoreError> {
 /// # Errors
 /// Rows cannot be read.
 pub fn value(view: &StateView, kind: Kind, key: &Key) -> Result<Option<Summary>, DatastoreError> {
-    let (rows, name) = (view.value(kind, key), escape(key.as_bytes()));
+    let rows = view.value(kind, key);
+    let name = escape(key.as_bytes());
     let Some(head) = rows.get(HEAD)? else { return Ok(None) };
     let is_hidden = || Ok::<_, DatastoreError>(Extended::read(view, kind, key, now_ms())?.is_none());
     if !exists(kind, &head)? || matches!(kind, Kind::EXPIRING | Kind::CLAIMS) && is_hidden()? {
@@ -117,7 +118,9 @@ pub fn value(view: &StateView, kind: Kind, key: &Key) -> Result<Option<Summary>,
 }
 
 fn value_preview(view: &StateView, kind: Kind, key: &Key) -> Result<String, DatastoreError> {
-    let (rows, all, limit) = (view.value(kind, key), Range::default(), PREVIEW_ENTRIES + 1);
+    let rows = view.value(kind, key);
+    let all = Range::default();
+    let limit = PREVIEW_ENTRIES + 1;
     let mut parts: Vec<String> = match kind {
         Kind::Map => {
             let fields = entries::list(&rows, kind, &all, limit)?;
@@ -155,7 +158,8 @@ fn value_preview(view: &StateView, kind: Kind, key: &Key) -> Result<String, Data
 /// # Errors
 /// Rows cannot be read.
 pub fn rows(view: &StateView, kind: Kind, key: &Key) -> Result<Vec<Summary>, DatastoreError> {
-    let (value, mut found) = (view.value(kind, key), Vec::new());
+    let value = view.value(kind, key);
+    let mut found = Vec::new();
     // The first row is the head.
     for (sub, stored) in value.scan(&Range::default(), PAGE + 2)? {
         found.extend(row(kind, &sub, &describe(kind, &value, &sub, &stored)?));

@@ -150,7 +150,8 @@ impl Value {
 
 fn document(view: &StateView, key: &Key) -> Result<Value, DatastoreError> {
     const MEMORY: usize = 256 << 20;
-    let (plain, segments) = (view.value(Kind::Doc, key), view.value(Kind::DOC_SEGMENTS, key));
+    let plain = view.value(Kind::Doc, key);
+    let segments = view.value(Kind::DOC_SEGMENTS, key);
     if !numax_yjs::is_rich(&segments)? {
         return text(&plain);
     }

@@ -64,7 +64,8 @@ impl Votes {
         key: &Key,
     ) -> Result<(), UndoError> {
         let now_ms = writer.replica().now_ms();
-        let (before, after) = (won_in(period.before, key, now_ms)?, won_in(period.after, key, now_ms)?);
+        let before = won_in(period.before, key, now_ms)?;
+        let after = won_in(period.after, key, now_ms)?;
         if owner(before.as_ref()) == owner(after.as_ref()) {
             return Ok(());
         }
@@ -97,8 +98,8 @@ impl Votes {
             return writer.write(entry, |draft| rows::release(draft, key, owner).map(drop));
         };
         let ttl_ms = before.expires_ms.map(|ms| ms.saturating_sub(now_ms).clamp(1, rows::MAX_TTL_MS));
-        let (claim, holder) =
-            (Claim { key: key.clone(), owner: before.owner, ttl_ms }, current.map(|it| it.owner));
+        let claim = Claim { key: key.clone(), owner: before.owner, ttl_ms };
+        let holder = current.map(|it| it.owner);
         self.waiting.push(Waiting { claim, holder, entry });
         if self.waiting.len() >= CONCURRENT_VOTES { self.vote(writer) } else { Ok(()) }
     }

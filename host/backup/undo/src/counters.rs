@@ -75,7 +75,8 @@ fn encode(spans: &[Span]) -> Bytes {
 }
 
 fn decode(note: &[u8]) -> Option<Vec<Span>> {
-    let (mut spans, mut rest) = (Vec::new(), note.strip_prefix(&[FORMAT])?);
+    let mut spans = Vec::new();
+    let mut rest = note.strip_prefix(&[FORMAT])?;
     while !rest.is_empty() {
         let origin;
         (origin, rest) = rest.split_first_chunk::<16>()?;
@@ -121,7 +122,8 @@ pub(crate) fn undo_pn(period: Period<'_>, writer: &mut Writer<'_>, key: &Key) ->
     let noted = noted.map(|spans| spans.concat());
     let remainder = changes.iter().flat_map(|span| span.remainder(noted.as_deref().unwrap_or_default()));
     let remainder = Vec::from_iter(remainder);
-    let (amount, current) = (correction(&remainder), writer.step(|draft| draft.pn_counter_value(key))?);
+    let amount = correction(&remainder);
+    let current = writer.step(|draft| draft.pn_counter_value(key))?;
     let earlier = amount.saturating_add(current.into());
     let entry = report::entry(Kind::PnCounter, key, Some(current.to_string()), Some(earlier.to_string()));
     if noted.is_none() {
@@ -137,7 +139,8 @@ pub(crate) fn undo_pn(period: Period<'_>, writer: &mut Writer<'_>, key: &Key) ->
     if let Some(reason) = writer.options().counters_blocked.clone() {
         return writer.report(report::not_restored(entry, reason));
     }
-    let (map, note) = (notes::map()?, encode(&remainder));
+    let map = notes::map()?;
+    let note = encode(&remainder);
     let field = notes.next_field(writer.replica().node());
     writer.write(entry, |draft| {
         draft.map_set(&map, &field, note.clone())?;
@@ -162,7 +165,8 @@ pub(crate) fn list_grow_only(
     if after <= before {
         return Ok(());
     }
-    let (added, current) = (after - before, writer.step(|draft| draft.counter_value(key))?);
+    let added = after - before;
+    let current = writer.step(|draft| draft.counter_value(key))?;
     let earlier = u128::from(current).saturating_sub(added);
     let entry = report::entry(Kind::Counter, key, Some(current.to_string()), Some(earlier.to_string()));
     writer.report(report::not_restored(entry, format!("a counter can only grow; the period added {added}")))

@@ -44,8 +44,8 @@ pub(crate) fn for_each_row(
     key: &Key,
     mut visit: impl FnMut(RowPair) -> Result<(), UndoError>,
 ) -> Result<(), UndoError> {
-    let (mut before, mut after) =
-        (Cursor::new(period.before, kind, key), Cursor::new(period.after, kind, key));
+    let mut before = Cursor::new(period.before, kind, key);
+    let mut after = Cursor::new(period.after, kind, key);
     while let Some(name) = [before.peek()?, after.peek()?].into_iter().flatten().min() {
         visit(RowPair { before: before.take(&name), after: after.take(&name), name })?;
     }

@@ -50,7 +50,8 @@ impl Content {
 }
 
 pub(crate) fn undo(period: Period<'_>, writer: &mut Writer<'_>, key: &Key) -> Result<(), UndoError> {
-    let (before, after) = (Content::read(period.before, key)?, Content::read(period.after, key)?);
+    let before = Content::read(period.before, key)?;
+    let after = Content::read(period.after, key)?;
     if before.update == after.update || before.is_readable() && before.json == after.json {
         return Ok(());
     }

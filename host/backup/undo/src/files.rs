@@ -68,9 +68,10 @@ fn upload(
 ) -> Result<Upload, UndoError> {
     let unreadable =
         |error: DraftError| UndoError::Invalid(format!("the earlier content cannot be read: {error}"));
-    let (manifest, chunks) =
-        (Manifest::decode(manifest).map_err(unreadable)?, before.value(Kind::BLOB_CHUNKS, key));
-    let (mut upload, mut offset) = (Upload::begin(writer.replica(), key.clone(), &manifest.content_type)?, 0);
+    let manifest = Manifest::decode(manifest).map_err(unreadable)?;
+    let chunks = before.value(Kind::BLOB_CHUNKS, key);
+    let mut upload = Upload::begin(writer.replica(), key.clone(), &manifest.content_type)?;
+    let mut offset = 0;
     while offset < manifest.size {
         writer.progress()?;
         let bytes = read_rows(&chunks, &manifest, offset).map_err(unreadable)?;

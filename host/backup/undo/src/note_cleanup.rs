@@ -30,7 +30,9 @@ pub struct KeptNotes {
 /// # Errors
 /// The notes cannot be read or written.
 pub fn clean_up_notes(replica: &Replica, history_start_ms: Option<u64>) -> Result<KeptNotes, UndoError> {
-    let (map, mut kept, mut rest) = (notes::map()?, KeptNotes::default(), Some(Range::default()));
+    let map = notes::map()?;
+    let mut kept = KeptNotes::default();
+    let mut rest = Some(Range::default());
     while let Some(range) = rest {
         let mut draft = Draft::new(replica.reader(), OPERATOR);
         draft.load_inline(true);

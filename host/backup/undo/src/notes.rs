@@ -99,7 +99,8 @@ impl Notes {
         period_end: &VersionVector,
     ) -> Result<Self, DraftError> {
         let length = u32::try_from(key.as_bytes().len()).unwrap_or(u32::MAX).to_be_bytes();
-        let (map, plain) = (map()?, [&[kind.number()][..], &length, key.as_bytes()].concat());
+        let map = map()?;
+        let plain = [&[kind.number()][..], &length, key.as_bytes()].concat();
         let subject = hashed(&plain);
         let mut unused = 0;
         // Several nodes may have converted one note. It counts once.
@@ -140,8 +141,8 @@ mod tests {
     fn the_stored_form_of_a_field_never_changes() {
         let plain = [&b"\x02\0\0\0\x03key"[..], &[7; 32], &5_u64.to_be_bytes()].concat();
         let dot = Dot { origin: Origin { node: NodeId([7; 32]), start: 1 }, seq: 2 };
-        let (field, write) =
-            (Field::parse(&plain).unwrap(), Write { dot, hlc: Hlc::ZERO, value: Bytes::new() });
+        let field = Field::parse(&plain).unwrap();
+        let write = Write { dot, hlc: Hlc::ZERO, value: Bytes::new() };
         let hash = blake3::derive_key("numax undo note subject", b"\x02\0\0\0\x03key");
         let converted = [&[0, 2][..], &hash, &[7; 32], &[1, 2, 0].map(u64::to_be_bytes).concat()].concat();
         assert_eq!((field.number(), &field.converted(&write)), (Some(5), &converted));

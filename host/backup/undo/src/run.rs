@@ -64,7 +64,8 @@ impl<'a> Undo<'a> {
     /// See [`UndoError`].
     pub fn run(self, host: &mut dyn Host) -> Result<UndoSummary, UndoError> {
         let period = self.period;
-        let (past, mut votes) = ((period, &self.later), Votes::default());
+        let past = (period, &self.later);
+        let mut votes = Votes::default();
         let mut writer = Writer::new(self.replica, &self.options, host);
         for kind in (1..=u8::MAX).map(Kind::from_number).filter(|kind| kind.public() == *kind) {
             for prefix in self.options.prefixes.iter() {

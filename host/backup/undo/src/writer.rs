@@ -193,7 +193,8 @@ impl<'a> Writer<'a> {
     pub(crate) fn finish(mut self) -> Result<UndoSummary, UndoError> {
         self.commit()?;
         let Some(first_ms) = self.first_write_ms else { return Ok(self.summary) };
-        let (last_ms, position) = (self.batch_ms(), self.replica.reader().seen(self.mark));
+        let last_ms = self.batch_ms();
+        let position = self.replica.reader().seen(self.mark);
         let mut durable = self.replica.durable();
         let reached =
             durable.wait_for(|it| position == u64::MAX || it.position >= position || it.failed.is_some());

@@ -61,9 +61,12 @@ pub(crate) struct Source {
 pub(crate) fn run(source: &Source, within: &Path, options: &Options<'_>) -> Result<(Scratch, Migrated)> {
     let make_scratch = || Scratch::make(within).map_err(failed("writing to", within));
     let engine = options.engine.unwrap_or(source.engine);
-    let (mut output, mut input, mut rows) = (make_scratch()?, source.path.clone(), 0);
+    let mut output = make_scratch()?;
+    let mut input = source.path.clone();
+    let mut rows = 0;
     for step in options.steps.iter().skip(source.schema as usize) {
-        let (scratch, target) = (make_scratch()?, make_scratch()?);
+        let scratch = make_scratch()?;
+        let target = make_scratch()?;
         let progress = options.progress;
         let job = Job { node: source.node, engine, scratch: scratch.path(), progress, bytes: Cell::new(0) };
         rows = step(&input, target.path(), &job)?;

@@ -59,7 +59,8 @@ pub(crate) fn make_way(dir: &Path, dry_run: bool) -> Result<()> {
 /// Steps 1 and 2.
 pub(crate) fn commit(dir: &Path, new: Scratch, node: NodeId, progress: &dyn Fn(Progress<'_>)) -> Result<()> {
     progress(Progress::Phase("switching to the new files"));
-    let (staged, kept) = (new.path(), dir.join(KEPT));
+    let staged = new.path();
+    let kept = dir.join(KEPT);
     for name in [META, ROWS, LOG] {
         rename(&staged.join(name), &staged.join(name).with_added_extension("new"))?;
     }
@@ -80,7 +81,8 @@ pub(crate) fn commit(dir: &Path, new: Scratch, node: NodeId, progress: &dyn Fn(P
 /// Steps 3 and 4. Skips the renames that are already done.
 pub(crate) fn finish(dir: &Path, progress: &dyn Fn(Progress<'_>)) -> Result<()> {
     for name in [ROWS, LOG, META] {
-        let (current, old) = (dir.join(name), dir.join(KEPT).join(name));
+        let current = dir.join(name);
+        let old = dir.join(KEPT).join(name);
         let new = old.with_added_extension("new");
         if name != META && !exists(&new) {
             continue;

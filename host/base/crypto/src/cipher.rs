@@ -96,7 +96,8 @@ impl Cipher {
         if !self.iv.is_empty() {
             return Err(self.wrong_iv("0"));
         }
-        let (wrap, mut buffer) = (AesKw::inner_init(aes), vec![0; data.len() + 8]);
+        let wrap = AesKw::inner_init(aes);
+        let mut buffer = vec![0; data.len() + 8];
         // RFC 3394 requires a key of at least 16 bytes. The crate accepts less, and an empty key would not be authenticated.
         let output = match direction {
             Direction::Encrypt if data.len() >= 16 => wrap.wrap_key(data, &mut buffer).ok(),

@@ -33,7 +33,8 @@ pub(crate) fn key_pair(pkcs8: &[u8]) -> Result<RsaKeyPair> {
 /// Rejects a key that ring does not support. ring itself would report each of its signatures as wrong.
 pub(crate) fn check_public(pkcs1: &[u8]) -> Result<()> {
     let key = RsaPublicKeyRef::from_der(pkcs1).map_err(Invalid::key)?;
-    let (modulus, exponent) = (key.modulus.as_bytes(), key.public_exponent.as_bytes());
+    let modulus = key.modulus.as_bytes();
+    let exponent = key.public_exponent.as_bytes();
     if !(256..=1024).contains(&modulus.len()) || exponent.len() > 4 {
         return Err(Invalid::key(
             "an RSA public key needs 2048 to 8192 bits and an exponent of at most 32 bits",

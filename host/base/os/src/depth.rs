@@ -11,7 +11,8 @@ pub fn levels_above(folder: &File, most: usize) -> io::Result<usize> {
     #[cfg(unix)]
     {
         use rustix::fs::{AtFlags, fstat, statat};
-        let (mut below, mut path) = (fstat(folder)?, String::new());
+        let mut below = fstat(folder)?;
+        let mut path = String::new();
         for level in 0..most {
             path.push_str("../");
             match statat(folder, &path, AtFlags::empty()) {

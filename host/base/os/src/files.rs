@@ -314,7 +314,8 @@ impl Space {
             match rustix::fs::statvfs(path) {
                 Ok(stat) => {
                     let bytes = |blocks: u64| blocks.saturating_mul(stat.f_frsize);
-                    let (free, total) = (bytes(stat.f_bavail), bytes(stat.f_blocks));
+                    let free = bytes(stat.f_bavail);
+                    let total = bytes(stat.f_blocks);
                     return Ok(Self {
                         free,
                         total,
@@ -335,7 +336,8 @@ impl Space {
                 folder.pop();
             }
             let name: Vec<u16> = folder.as_os_str().encode_wide().chain([0]).collect();
-            let (mut free, mut total) = (0, 0);
+            let mut free = 0;
+            let mut total = 0;
             // SAFETY: the name ends in a zero, two outputs point to a `u64` each, and the third is optional.
             if unsafe {
                 GetDiskFreeSpaceExW(name.as_ptr(), &raw mut free, &raw mut total, std::ptr::null_mut())

@@ -33,7 +33,8 @@ pub(crate) fn is_routed_here(to: IpAddr) -> Option<bool> {
         IpAddr::V4(to) => (libc::AF_INET, to.octets().to_vec()),
         IpAddr::V6(to) => (libc::AF_INET6, to.octets().to_vec()),
     };
-    let (family, bytes) = (u8::try_from(family).ok()?, u8::try_from(octets.len()).ok()?);
+    let family = u8::try_from(family).ok()?;
+    let bytes = u8::try_from(octets.len()).ok()?;
     // `rtmsg`, and an `rtattr` with the destination.
     let request: [&[u8]; 5] = [
         &[family, 8 * bytes],

@@ -39,7 +39,8 @@ pub fn memory_setting_for(bytes: usize) -> Option<String> {
 
 fn raised(setting: &str, bytes: usize) -> Option<String> {
     // Where pages are larger, this asks for more than is needed.
-    let (pages, most) = (bytes >> 12, setting.split_whitespace().last()?.parse::<usize>().ok()?);
+    let pages = bytes >> 12;
+    let most = setting.split_whitespace().last()?.parse::<usize>().ok()?;
     (most < pages).then(|| format!("{} {pages} {}", pages / 4 * 3, pages / 4 * 5))
 }
 

@@ -92,10 +92,12 @@ mod unix {
     pub(super) fn of_folder(folder: &Path) -> Result<Usage> {
         let mut here = Dir::new(open(folder, FOLDER, Mode::empty())?)?;
         let top = here.stat()?;
-        let (device, mut usage) =
-            (top.st_dev, Usage { bytes: (top.st_blocks as u64).saturating_mul(512), files: 0 });
+        let device = top.st_dev;
+        let mut usage = Usage { bytes: (top.st_blocks as u64).saturating_mul(512), files: 0 };
         // How many entries were read here and at each level above, and the nearest of those levels.
-        let (mut read, mut read_above, mut above) = (0, Vec::new(), VecDeque::new());
+        let mut read = 0;
+        let mut read_above = Vec::new();
+        let mut above = VecDeque::new();
         loop {
             let Some(entry) = here.next().transpose()? else {
                 let Some(before) = read_above.pop() else { return Ok(usage) };
@@ -146,7 +148,8 @@ mod tests {
 
     /// A file of 4 MiB that no file system compresses, with a hole of a gibibyte.
     fn write(path: &Path) {
-        let (mut file, random) = (fs::File::create(path).unwrap(), RandomState::new());
+        let mut file = fs::File::create(path).unwrap();
+        let random = RandomState::new();
         file.write_all(&Vec::from_iter((0..1 << 19).flat_map(|n| random.hash_one(n).to_le_bytes()))).unwrap();
         file.set_len(1 << 30).and_then(|()| file.sync_all()).unwrap();
     }

@@ -28,7 +28,10 @@ fn parse(parent: &str) -> Option<(SpanRef, bool)> {
         };
         u128::from_str_radix(fields.next().filter(is_valid)?, 16).ok()
     };
-    let (version, trace, id, flags) = (hex(2)?, hex(32)?, hex(16)?, hex(2)?);
+    let version = hex(2)?;
+    let trace = hex(32)?;
+    let id = hex(16)?;
+    let flags = hex(2)?;
     // Only later versions may have more fields.
     if version == 0xff || trace == 0 || id == 0 || version == 0 && fields.next().is_some() {
         return None;
@@ -106,7 +109,8 @@ mod tests {
     fn a_guest_keeps_its_own_trace_but_not_a_forwarded_header() {
         let ours = format!("00-{TRACE}-{SPAN}-01");
         let context = extract(&headers(&[(PARENT, &ours)])).unwrap();
-        let (forwarded, own) = (ours.replace("a1", "b2"), ours.replace("0f", "ff"));
+        let forwarded = ours.replace("a1", "b2");
+        let own = ours.replace("0f", "ff");
         for (given, expected) in [(&forwarded, &ours), (&own, &own)] {
             let mut sent = headers(&[(PARENT, given)]);
             inject(&context, &mut sent);

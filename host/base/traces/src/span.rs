@@ -125,7 +125,9 @@ impl Span {
         let span =
             SpanRef { id: if is_skipped { parent.span.id } else { exporter::new_span_id() }, ..parent.span };
         let record = parent.is_sampled.then(|| {
-            let (parent, name, start) = (parent.span.id, name.into(), SystemTime::now());
+            let parent = parent.span.id;
+            let name = name.into();
+            let start = SystemTime::now();
             Box::new(Record {
                 span,
                 parent,

@@ -212,7 +212,8 @@ fn profile(body: &mut Reader) -> Result<Profile, CodecError> {
 }
 
 fn question(body: &mut Reader) -> Result<Question, CodecError> {
-    let (ballot, after) = (body.varint(WHAT)?, VersionVector::read(body)?);
+    let ballot = body.varint(WHAT)?;
+    let after = VersionVector::read(body)?;
     let mut subject = None;
     if flag(body)? {
         let key = Key::new(body.bytes(WHAT, MAX_KEY)?).ok();

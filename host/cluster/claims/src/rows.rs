@@ -100,7 +100,8 @@ impl Entry {
         const WHAT: &str = "claim";
         let mut reader = Reader::borrowing(value);
         let expires_ms = Some(reader.varint(WHAT).ok()?).filter(|ms| *ms > 0);
-        let (time_ms, node) = (reader.varint(WHAT).ok()?, NodeId(reader.array(WHAT).ok()?));
+        let time_ms = reader.varint(WHAT).ok()?;
+        let node = NodeId(reader.array(WHAT).ok()?);
         let owner = std::str::from_utf8(reader.bytes(WHAT, MAX_OWNER).ok()?).ok()?.to_owned();
         Some(Self { id, owner, node, time_ms, expires_ms, marked: false, won: false, vetoed: false })
     }
@@ -190,7 +191,8 @@ pub fn read(draft: &Draft, key: &Key) -> Result<Vec<Entry>, DraftError> {
 }
 
 fn read_rows(draft: &Draft, key: &Key) -> Result<Vec<(Bytes, Bytes)>, DraftError> {
-    let (mut rows, mut range) = (Vec::new(), Range::default());
+    let mut rows = Vec::new();
+    let mut range = Range::default();
     loop {
         let page = draft.named_list(Kind::CLAIMS, key, &range, PAGE)?;
         rows.extend(page.items);
@@ -248,7 +250,8 @@ mod tests {
     use super::*;
 
     fn entry(number: u64) -> Entry {
-        let (id, owner) = (AttemptId { run: 1, number }, "ada".to_owned());
+        let id = AttemptId { run: 1, number };
+        let owner = "ada".to_owned();
         Entry {
             id,
             owner,

@@ -32,7 +32,9 @@ fn read_bindings(draft: &mut Draft) -> Result<Bindings, DraftError> {
             Binding { node: NodeId(reader.array("node id").ok()?), token: reader.u64("token").ok()? };
         Some((std::str::from_utf8(name).ok()?.to_owned(), binding))
     };
-    let (key, mut range, mut bindings) = (bindings_key()?, Range::default(), Bindings::new());
+    let key = bindings_key()?;
+    let mut range = Range::default();
+    let mut bindings = Bindings::new();
     loop {
         let page = draft.as_system(|draft| draft.map_entries(&key, &range, PAGE))?;
         bindings.extend(page.items.iter().filter_map(|(name, value)| parse(name, value)));
@@ -114,7 +116,8 @@ impl Edit {
             Self::Discard(key, id) => rows::remove(draft, key, &[*id]),
             Self::Replace(key, ids) => rows::remove(draft, key, ids),
             Self::Bind { name, node, token } => {
-                let (key, value) = (bindings_key()?, [&node.0[..], &token.to_be_bytes()].concat());
+                let key = bindings_key()?;
+                let value = [&node.0[..], &token.to_be_bytes()].concat();
                 draft.map_set(&key, name.as_bytes(), value.into())
             }
         }

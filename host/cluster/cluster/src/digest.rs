@@ -60,7 +60,8 @@ mod tests {
         let mut after = before.clone();
         let changed = Origin { node: NodeId([3; 32]), start: 77 };
         after.set_max(changed, 1_000);
-        let (a, b) = (in_parts(&before, PARTS), in_parts(&after, PARTS));
+        let a = in_parts(&before, PARTS);
+        let b = in_parts(&after, PARTS);
         let differ: Vec<usize> = (0..PARTS).filter(|part| a[*part] != b[*part]).collect();
         assert_eq!(differ, [part(&changed, PARTS)]);
         let mut sizes = vec![0; PARTS];

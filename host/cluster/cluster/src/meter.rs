@@ -76,7 +76,8 @@ mod tests {
     #[test]
     fn writers_share_a_quarter_of_what_is_taken_whatever_the_size_of_pages() {
         for pause in [10, 1_000, 8_000] {
-            let (mut meter, end) = (Meter { writers: 3, ..Meter::default() }, Millis(80_000));
+            let mut meter = Meter { writers: 3, ..Meter::default() };
+            let end = Millis(80_000);
             (0..=80_000).step_by(pause).for_each(|now| meter.took(1_200 * pause, Millis(now)));
             meter.catches_up(end);
             let intake = meter.intake(end);

@@ -32,7 +32,8 @@ pub struct NewJob {
 
 impl NewJob {
     fn check(&self) -> Result<(), String> {
-        let (payload, delay) = (self.payload.len(), self.delay_ms);
+        let payload = self.payload.len();
+        let delay = self.delay_ms;
         match self.key.as_ref().map(String::len) {
             _ if payload > MAX_PAYLOAD_BYTES => Err(format!(
                 "the payload has {payload} bytes, and the limit is {MAX_PAYLOAD_BYTES}; store the data in a value or a file, and enqueue its key"

@@ -96,7 +96,9 @@ impl Message {
         if input.u8(WHAT)? != TAG {
             return Err(MALFORMED);
         }
-        let (from, number, hops) = (input.origin()?, input.varint(WHAT)?, input.u8(WHAT)?);
+        let from = input.origin()?;
+        let number = input.varint(WHAT)?;
+        let hops = input.u8(WHAT)?;
         let to = match input.u8(WHAT)? {
             0 => None,
             1 => Some(NodeId(input.array(WHAT)?)),
@@ -120,7 +122,8 @@ impl Message {
     #[must_use]
     pub fn examples() -> Vec<Self> {
         let node = NodeId([9; 32]);
-        let (from, key) = (Origin { node, start: 1 }, crate::key_of("m", "k").unwrap_or(Key::EMPTY));
+        let from = Origin { node, start: 1 };
+        let key = crate::key_of("m", "k").unwrap_or(Key::EMPTY);
         let bodies = [
             (Some(node), Body::Wait(key.clone())),
             (Some(node), Body::Next(key, vec![node])),

@@ -30,7 +30,8 @@ impl ClusterName {
     /// The datastore has another name, or cannot be written.
     pub fn keep_in(&self, datastore: &Path) -> Result<(), IdentityError> {
         let dir = datastore.join(FOLDER);
-        let (_lock, path) = (files::lock(&dir)?, dir.join(FILE));
+        let _lock = files::lock(&dir)?;
+        let path = dir.join(FILE);
         match Self::of(datastore)? {
             Some(kept) if kept == *self => Ok(()),
             Some(kept) => Err(IdentityError::OtherCluster { path, kept: kept.0, given: self.0.clone() }),

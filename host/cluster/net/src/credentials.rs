@@ -73,8 +73,8 @@ impl Credentials {
         let key = NodeKey::load_or_create(datastore)?;
         let options = IssueOptions { names: vec!["localhost".into()], ..IssueOptions::default() };
         let issued = authority.sign(&ca::request(&key)?, &options)?;
-        let (certificate_path, authority_path) =
-            (Path::new("(development certificate)"), data.join("numax/dev-ca/ca.pem"));
+        let certificate_path = Path::new("(development certificate)");
+        let authority_path = data.join("numax/dev-ca/ca.pem");
         let mut it = Self::assemble(
             &key,
             (&issued.certificate, certificate_path),
@@ -103,7 +103,8 @@ impl Credentials {
             let hint = "make an authority with `numax ca init` and a certificate for this datastore with `numax ca issue`";
             files::read(path)?.ok_or_else(|| IdentityError::Missing { path: path.to_owned(), hint })
         };
-        let (certificate, authority) = (read(&certificate_path)?, read(&authority_path)?);
+        let certificate = read(&certificate_path)?;
+        let authority = read(&authority_path)?;
         let key = key.ok_or_else(|| IdentityError::Missing {
             path: datastore.join(FOLDER).join(KEY_FILE),
             hint: "name the certificate's key with --tls-key",
@@ -204,7 +205,8 @@ impl Credentials {
             UnixTime::since_unix_epoch(within.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default());
         for role in [Role::Acceptor, Role::Dialer] {
             verify_chain(role, &roots, end_entity, intermediates, within).map_err(|refusal| {
-                let (path, authority) = (certificate_path.to_owned(), authority_path.to_owned());
+                let path = certificate_path.to_owned();
+                let authority = authority_path.to_owned();
                 IdentityError::NotTrusted { path, authority, detail: refusal.to_string() }
             })?;
         }
@@ -212,8 +214,10 @@ impl Credentials {
             provider().key_provider.load_private_key(key.private_der()).map_err(IdentityError::crypto)?;
         let certified = Arc::new(CertifiedKey::new(chain, signing));
         let reset_key = Arc::new(key.derived(b"QUIC stateless reset")?);
-        let (node, expires) = (key.id(), info.not_after);
-        let (authority, authority_key) = (authority_info.node.0, authority_info.public_key.into());
+        let node = key.id();
+        let expires = info.not_after;
+        let authority = authority_info.node.0;
+        let authority_key = authority_info.public_key.into();
         Ok(Self {
             node,
             authority,

@@ -50,9 +50,10 @@ pub fn join(input: Bytes) -> bool {
 /// Inputs that [`join()`] accepts.
 pub fn join_seeds() -> Vec<Bytes> {
     let made = || {
-        let (key, params) = (rcgen::KeyPair::generate().ok()?, rcgen::CertificateParams::default());
-        let (request, pem) =
-            (params.serialize_request(&key).ok()?.pem().ok()?, params.self_signed(&key).ok()?.pem());
+        let key = rcgen::KeyPair::generate().ok()?;
+        let params = rcgen::CertificateParams::default();
+        let request = params.serialize_request(&key).ok()?.pem().ok()?;
+        let pem = params.self_signed(&key).ok()?.pem();
         let revoked = Revocations::signed(Default::default(), &key).ok()?;
         let framed = |text: String| [&(text.len() as u32).to_be_bytes(), text.as_bytes()].concat().into();
         Some(vec![

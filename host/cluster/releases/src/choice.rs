@@ -58,8 +58,8 @@ impl Ranking {
     /// The releases that lost against a concurrent one. A release below a missing record is not among them, because that record may
     /// supersede it, as after a restore to the past.
     pub fn lost(&self) -> impl Iterator<Item = &Release> {
-        let (current, ids) =
-            (self.current().map(|it| it.id()), BTreeSet::from_iter(self.0.iter().map(|it| it.id())));
+        let current = self.current().map(|it| it.id());
+        let ids = BTreeSet::from_iter(self.0.iter().map(|it| it.id()));
         let after_gap = self.0.iter().find(|it| it.statement().supersedes.iter().any(|id| !ids.contains(id)));
         let lowest = after_gap.map_or(0, |release| release.statement().number);
         self.heads()

@@ -40,7 +40,8 @@ async fn run_all<F>(jobs: Vec<F>) -> Result<(), DraftError>
 where
     F: Future<Output = Result<(), DraftError>> + Send + 'static,
 {
-    let (mut waiting, mut running) = (jobs.into_iter(), JoinSet::new());
+    let mut waiting = jobs.into_iter();
+    let mut running = JoinSet::new();
     loop {
         for job in waiting.by_ref().take(CONCURRENT_FILES - running.len()) {
             running.spawn(job);
@@ -113,7 +114,8 @@ impl Files {
     pub async fn fingerprint(&self) -> Result<Hash, DraftError> {
         let files = self.clone();
         blocking(move || {
-            let (mut hasher, mut draft) = (blake3::Hasher::new(), draft(files.replica.reader()));
+            let mut hasher = blake3::Hasher::new();
+            let mut draft = draft(files.replica.reader());
             files.replica.reader().scan(Kind::BLOBS, files.prefix.as_bytes(), |key, _, row| {
                 let chunks = draft.as_system(|draft| draft.named_count(Kind::BLOB_CHUNKS, key))?;
                 hasher.update(key.as_bytes()).update(row).update(&chunks.to_be_bytes());

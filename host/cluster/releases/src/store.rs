@@ -42,8 +42,10 @@ impl Entry {
 
     /// All entries. An element of another form is skipped. Blocks.
     pub(crate) fn all(replica: &Replica) -> Result<BTreeSet<Self>, DraftError> {
-        let (index, mut draft) = (key(INDEX.to_owned())?, draft(replica.reader()));
-        let (mut entries, mut rest) = (BTreeSet::new(), Some(Range::default()));
+        let index = key(INDEX.to_owned())?;
+        let mut draft = draft(replica.reader());
+        let mut entries = BTreeSet::new();
+        let mut rest = Some(Range::default());
         while let Some(range) = rest {
             let page = draft.as_system(|draft| draft.set_elements(&index, &range, PAGE))?;
             entries.extend(page.items.iter().filter_map(|element| Self::parse(element)));
@@ -58,7 +60,8 @@ async fn edit_index(
     replica: &Replica,
     edit: impl FnOnce(&mut Draft, &Key) -> Result<(), DraftError> + Send + 'static,
 ) -> Result<(), DraftError> {
-    let (index, mut draft) = (key(INDEX.to_owned())?, draft(replica.reader()));
+    let index = key(INDEX.to_owned())?;
+    let mut draft = draft(replica.reader());
     let batch = blocking(move || draft.as_system(|draft| edit(draft, &index)).map(|()| draft.take())).await?;
     let ticket = replica.commit(batch).await.map_err(|error| DraftError::Unavailable(error.to_string()))?;
     let mut durable = replica.durable();
@@ -96,7 +99,9 @@ pub async fn publish(
 pub async fn prune(replica: &Replica, catalog: &Catalog, module: &str) -> Result<(), DraftError> {
     let ranking = catalog.ranking(module);
     let expired_ids = BTreeSet::from_iter(ranking.expired().iter().map(|release| release.id()));
-    let (mut expired, mut needed, mut knows_all_files) = (Vec::new(), BTreeSet::new(), true);
+    let mut expired = Vec::new();
+    let mut needed = BTreeSet::new();
+    let mut knows_all_files = true;
     for (entry, listed) in catalog.entries_of(module) {
         if listed.release().is_some_and(|release| expired_ids.contains(&release.id())) {
             expired.push(entry.element());

@@ -55,7 +55,8 @@ impl Trust {
     /// # Errors
     /// The signature is missing or wrong.
     pub fn judge(&self, record: Record) -> Result<Result<Release, Ignored>, Refusal> {
-        let (key, record) = (record.signer()?, Arc::new(record));
+        let key = record.signer()?;
+        let record = Arc::new(record);
         let is_key_trusted = self.keys.contains(&key);
         let is_for_this_cluster = record.statement().cluster == self.cluster;
         Ok(match is_key_trusted && is_for_this_cluster {

@@ -356,7 +356,8 @@ fn time_to_object(accusers: usize, others: usize) -> u64 {
     /// 1,000 ln(n + 1)
     const LN: [u64; MAX_ACCUSERS] = [0, 693, 1_099, 1_386];
     let ln = |confirmed: usize| LN.get(confirmed).or(LN.last()).copied().unwrap_or_default();
-    let (confirmed, possible) = (ln(accusers.saturating_sub(1)), ln(others.saturating_sub(1)));
+    let confirmed = ln(accusers.saturating_sub(1));
+    let possible = ln(others.saturating_sub(1));
     let doubt = OBJECT_MS * (DOUBT - 1);
     OBJECT_MS + doubt - (doubt * confirmed.min(possible)).checked_div(possible).unwrap_or(doubt)
 }

@@ -79,7 +79,8 @@ impl Answer {
     /// The piece of an encoded answer that begins at `at`, with so many bytes at most.
     #[must_use]
     pub fn piece(id: u64, answer: &Bytes, at: usize, bytes: usize) -> Message {
-        let (at, of) = (at.min(answer.len()), answer.len());
+        let at = at.min(answer.len());
+        let of = answer.len();
         Message::Piece { id, at, of, bytes: answer.slice(at..of.min(at.saturating_add(bytes))) }
     }
 }

@@ -128,9 +128,11 @@ pub fn decode(frame: Bytes) -> Result<Message, DecodeError> {
             Message::Pull { id, from }
         }
         message::PULL_STATE => {
-            let (id, from) = (body.varint(WHAT)?, body.bytes(WHAT, MAX_FRAME)?);
+            let id = body.varint(WHAT)?;
+            let from = body.bytes(WHAT, MAX_FRAME)?;
             let vectors = if flag(&mut body)? {
-                let (knows, needs) = (VersionVector::read(&mut body)?, VersionVector::read(&mut body)?);
+                let knows = VersionVector::read(&mut body)?;
+                let needs = VersionVector::read(&mut body)?;
                 Some(Vectors { knows, needs })
             } else {
                 None
@@ -330,7 +332,8 @@ fn piece(body: &mut Reader) -> Result<Message, CodecError> {
     const WHAT: &str = "piece of an answer";
     let id = body.varint(WHAT)?;
     let mut number = || usize::try_from(body.varint(WHAT)?).map_err(|_| malformed(WHAT));
-    let (at, of) = (number()?, number()?);
+    let at = number()?;
+    let of = number()?;
     let bytes = body.bytes(WHAT, MAX_FRAME)?;
     let end = at.checked_add(bytes.len());
     if bytes.is_empty() || of > MAX_ANSWER || end.is_none_or(|end| end > of) {
@@ -386,7 +389,8 @@ fn put_error(out: &mut Vec<u8>, error: &WireError) {
 
 fn error(body: &mut Reader) -> Result<WireError, CodecError> {
     let code = body.u8("error")?;
-    let (ours, theirs) = (range(body)?, range(body)?);
+    let ours = range(body)?;
+    let theirs = range(body)?;
     let detail = text(body)?;
     Ok(match code {
         1 => WireError::ProtocolMismatch { ours, theirs },

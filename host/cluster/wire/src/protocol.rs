@@ -34,7 +34,8 @@ mod tests {
         for (a, b, want) in
             [((1, 1), (1, 1), 1), ((1, 3), (2, 5), 3), ((2, 9), (4, 4), 4), ((3, 4), (1, 3), 3)]
         {
-            let (a, b) = (range(a.0, a.1), range(b.0, b.1));
+            let a = range(a.0, a.1);
+            let b = range(b.0, b.1);
             assert_eq!(negotiate(a, b).unwrap(), want);
             assert_eq!(negotiate(b, a).unwrap(), want);
         }
@@ -42,7 +43,8 @@ mod tests {
 
     #[test]
     fn disjoint_ranges_are_refused_on_both_sides_and_name_both() {
-        let (old, new) = (range(1, 2), range(3, 5));
+        let old = range(1, 2);
+        let new = range(3, 5);
         for (ours, theirs) in [(old, new), (new, old)] {
             let error = negotiate(ours, theirs).unwrap_err();
             let text = error.to_string();

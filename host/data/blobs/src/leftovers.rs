@@ -25,12 +25,14 @@ pub struct Leftover {
 /// # Errors
 /// Storage cannot be read or written.
 pub async fn find_leftovers(replica: &Replica) -> Result<Vec<Leftover>, DraftError> {
-    let (mut found, mut rest) = (Vec::new(), Some(Range::default()));
+    let mut found = Vec::new();
+    let mut rest = Some(Range::default());
     while let Some(range) = rest {
         let listed = range.clone();
         let page = batches::run(replica, move |draft| draft.upload_markers(&listed, PAGE)).await?;
         rest = page.next.map(|last| range.behind(&last));
-        let (markers, node) = (page.items.clone(), replica.node());
+        let markers = page.items.clone();
+        let node = replica.node();
         let remove_losers = move |draft: &mut Draft| {
             let mut files = markers.iter().filter(|marker| marker.kind == Kind::BLOB_CHUNKS);
             files.try_for_each(|marker| remove_losing_manifests(draft, &marker.key, node))

@@ -84,7 +84,8 @@ impl Manifest {
 
     fn decode_fields(fields: &[u8]) -> Option<Self> {
         let (upload, mut rest) = fields.split_first_chunk()?;
-        let (size, chunk_size) = (rest.try_get_u64().ok()?, rest.try_get_u32().ok()?);
+        let size = rest.try_get_u64().ok()?;
+        let chunk_size = rest.try_get_u32().ok()?;
         let (hash, content_type) = rest.split_first_chunk()?;
         let content_type = String::from_utf8(content_type.to_vec()).ok()?;
         (chunk_size > 0).then_some(Self {

@@ -55,7 +55,8 @@ fn read_with(
         return Ok(Bytes::new());
     }
     let chunk_size = u64::from(manifest.chunk_size);
-    let (index, skipped) = (offset / chunk_size, offset % chunk_size);
+    let index = offset / chunk_size;
+    let skipped = offset % chunk_size;
     let length = chunk_size.min(manifest.size - (offset - skipped));
     match get(&manifest.chunk_row(index))? {
         Some(chunk) if chunk.len() as u64 == length => Ok(chunk.slice(skipped as usize..)),

@@ -29,7 +29,8 @@ impl StoredUpload {
     /// Storage cannot be read.
     pub async fn list(replica: &Replica, range: Range) -> Result<Page<Self>, DraftError> {
         let list = move |draft: &mut Draft| {
-            let (markers, mut items) = (draft.upload_markers(&range, PAGE)?, Vec::new());
+            let markers = draft.upload_markers(&range, PAGE)?;
+            let mut items = Vec::new();
             for UploadMarker { id, kind, key } in markers.items {
                 let batch = draft.upload_batch(id)?.filter(|_| kind == Kind::BLOB_CHUNKS);
                 items.extend(batch.map(|batch| Self { id, key, batch }));

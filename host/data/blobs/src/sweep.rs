@@ -87,7 +87,8 @@ impl Sweep {
     /// # Errors
     /// The batch was refused.
     pub async fn commit(self, batch: LocalBatch) -> Result<(), DraftError> {
-        let (replica, (guard, task)) = (self.replica.clone(), self.start());
+        let replica = self.replica.clone();
+        let (guard, task) = self.start();
         let committed = replica.commit_then(batch, move |_| drop(guard)).await;
         if let Some(task) = task {
             // The task logs its own failures.
@@ -106,7 +107,8 @@ impl Sweep {
 
     fn spawn(&mut self, turn: Option<oneshot::Receiver<()>>) -> Option<JoinHandle<()>> {
         let runtime = self.runtime.as_ref().filter(|_| !self.versions.is_empty())?;
-        let (versions, uploads) = (std::mem::take(&mut self.versions), std::mem::take(&mut self.uploads));
+        let versions = std::mem::take(&mut self.versions);
+        let uploads = std::mem::take(&mut self.uploads);
         let replica = self.replica.clone();
         Some(runtime.spawn(async move {
             if let Some(turn) = turn {

@@ -56,7 +56,8 @@ impl OriginPattern {
 #[must_use]
 pub fn parse_hlc(text: &str) -> Option<Hlc> {
     let (ms, counter) = text.split_once('.')?;
-    let (ms, counter) = (ms.parse::<u64>().ok()?, counter.parse::<u16>().ok()?);
+    let ms = ms.parse::<u64>().ok()?;
+    let counter = counter.parse::<u16>().ok()?;
     let hlc = Hlc::from_parts(ms, counter);
     (hlc.ms() == ms).then_some(hlc)
 }
@@ -64,17 +65,22 @@ pub fn parse_hlc(text: &str) -> Option<Hlc> {
 /// Unix milliseconds as a date and time, UTC.
 #[must_use]
 pub fn time(ms: u64) -> String {
-    let (days, of_day) = (ms / 86_400_000, ms % 86_400_000);
+    let days = ms / 86_400_000;
+    let of_day = ms % 86_400_000;
     // Days to a date of the Gregorian calendar, in eras of 400 years that begin in March (after Howard Hinnant,
     // "chrono-Compatible Low-Level Date Algorithms").
     let days = days + 719_468;
-    let (era, day) = (days / 146_097, days % 146_097);
+    let era = days / 146_097;
+    let day = days % 146_097;
     let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
     let day = day - (365 * year + year / 4 - year / 100);
     let month = (5 * day + 2) / 153;
-    let (day, month) = (day - (153 * month + 2) / 5 + 1, if month < 10 { month + 3 } else { month - 9 });
+    let day = day - (153 * month + 2) / 5 + 1;
+    let month = if month < 10 { month + 3 } else { month - 9 };
     let year = year + era * 400 + u64::from(month <= 2);
-    let (hour, minute, second) = (of_day / 3_600_000, of_day / 60_000 % 60, of_day / 1000 % 60);
+    let hour = of_day / 3_600_000;
+    let minute = of_day / 60_000 % 60;
+    let second = of_day / 1000 % 60;
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{:03}Z", of_day % 1000)
 }
 

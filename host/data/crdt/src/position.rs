@@ -80,7 +80,8 @@ impl Position {
     /// than [`MAX_POSITION`].
     pub fn between(at: Insertion<'_>, mine: impl Fn(&Self) -> bool) -> Option<Self> {
         let Insertion { left, right, writer, fresh, .. } = at;
-        let (l, r) = (steps(left), steps(right));
+        let l = steps(left);
+        let r = steps(right);
         let side = match (left, right) {
             (None, _) => Side::Before,
             (_, None) => Side::Behind,
@@ -107,7 +108,8 @@ impl Position {
                 let step = steps.get(before.len()).filter(|_| steps.starts_with(before))?;
                 (step.number == last.number && step.writer == writer).then_some(step.run)
             };
-            let (low, high) = (run_of(&l), run_of(&r));
+            let low = run_of(&l);
+            let high = run_of(&r);
             let step = match own_turn {
                 true if low == high || !position.is_some_and(&mine) => None,
                 true => Some(Step { index: if low == Some(last.run) { fresh } else { -fresh }, ..*last }),
@@ -152,7 +154,8 @@ fn room(side: Side, low: Option<i64>, high: Option<i64>, salt: i64) -> Option<i6
 
 fn steps(position: Option<&Position>) -> Vec<Step> {
     let Some(Position(bytes)) = position else { return Vec::new() };
-    let (mut out, mut rest) = (Vec::new(), &bytes[..]);
+    let mut out = Vec::new();
+    let mut rest = &bytes[..];
     while let Some(step) = read_step(&mut rest) {
         out.push(step);
     }
@@ -161,7 +164,8 @@ fn steps(position: Option<&Position>) -> Vec<Step> {
 
 /// How many of some bytes are whole steps at their beginning.
 pub(crate) fn prefix(bytes: &[u8]) -> usize {
-    let (mut rest, mut read) = (bytes, 0);
+    let mut rest = bytes;
+    let mut read = 0;
     while read_step(&mut rest).is_some() {
         read = bytes.len() - rest.len();
     }
@@ -221,7 +225,8 @@ const DIGITS: &[u8; 32] = b"0123456789abcdefghijklmnopqrstuv";
 impl fmt::Display for Position {
     /// Five bits a digit (base32hex of RFC 4648, lower case, without padding): the texts sort as the list does.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (mut bits, mut left) = (0_u32, 0);
+        let mut bits = 0_u32;
+        let mut left = 0;
         let mut digit = |value: u32| {
             let digit = DIGITS.get(value as usize & 31).copied().unwrap_or_default();
             fmt::Write::write_char(f, char::from(digit))
@@ -258,7 +263,8 @@ impl FromStr for Position {
     /// Takes exactly what [`Display`](fmt::Display) gives, so that equal ids are equal texts.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let mut out = Vec::with_capacity(text.len() * 5 / 8);
-        let (mut bits, mut left) = (0_u32, 0);
+        let mut bits = 0_u32;
+        let mut left = 0;
         let mut digits = text.bytes().take(2 * MAX_POSITION).map(|digit| match digit {
             b'0'..=b'9' => Some(digit - b'0'),
             b'a'..=b'v' => Some(digit - b'a' + 10),
@@ -324,7 +330,8 @@ mod tests {
     proptest! {
         #[test]
         fn bytes_and_texts_sort_as_the_steps_do(a in paths(), b in paths()) {
-            let (x, y) = (position(&a), position(&b));
+            let x = position(&a);
+            let y = position(&b);
             prop_assert_eq!(x.cmp(&y), a.cmp(&b));
             prop_assert_eq!(x.to_string().cmp(&y.to_string()), a.cmp(&b));
             prop_assert_eq!(steps(Some(&x)), a);
@@ -340,7 +347,8 @@ mod tests {
         fn positions_that_somebody_made_up_break_nothing(
             a in paths(), b in paths(), own: bool, behind: bool, again: bool, fresh in 1i64..1 << 40,
         ) {
-            let (a, b) = (position(&a), position(&b));
+            let a = position(&a);
+            let b = position(&b);
             let (left, right) = if a < b { (&a, &b) } else { (&b, &a) };
             let side = if behind { Side::Behind } else { Side::Before };
             let writer = steps(Some(left)).last().unwrap().writer;

@@ -150,7 +150,8 @@ impl VersionVector {
                 }
                 _ => return Err(malformed),
             };
-            let (origin, seq) = (Origin { node, start: reader.u64(WHAT)? }, reader.varint(WHAT)?);
+            let origin = Origin { node, start: reader.u64(WHAT)? };
+            let seq = reader.varint(WHAT)?;
             if last.is_some_and(|last| last >= origin) || seq == 0 {
                 return Err(malformed);
             }

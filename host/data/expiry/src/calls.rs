@@ -116,7 +116,8 @@ pub fn replace(draft: &mut Draft, key: &Key, entry: &Entry, now_ms: u64) -> Resu
 }
 
 fn open_windows(draft: &Draft, key: &Key, now_ms: u64) -> Result<Vec<Window>, DraftError> {
-    let (mut open, mut rest) = (Vec::new(), Some(Window::open_at(now_ms)));
+    let mut open = Vec::new();
+    let mut rest = Some(Window::open_at(now_ms));
     while let Some(range) = rest {
         let page = draft.named_list(KIND, key, &range, PAGE)?;
         open.extend(page.items.iter().filter_map(|(name, _)| Window::parse(name)));

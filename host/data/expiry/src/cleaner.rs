@@ -201,7 +201,9 @@ impl Cleaner {
         now_ms: u64,
         trust: Trust,
     ) -> Result<bool, DraftError> {
-        let (mut rest, mut next_ms, mut stays) = (Some(Range::default()), None::<u64>, false);
+        let mut rest = Some(Range::default());
+        let mut next_ms = None::<u64>;
+        let mut stays = false;
         while let Some(range) = rest {
             let page = draft.named_list(kind, key, &range, PAGE_ROWS)?;
             for (name, _) in &page.items {

@@ -61,7 +61,8 @@ pub(crate) fn topics<'a>(own: &'a [TopicPattern], others: &[TopicPattern]) -> Ve
             having.entry(segments.next()).or_default()[place / 64] |= 1 << (place % 64);
         }
         let with = |segment| having.get(&segment).unwrap_or(&none);
-        let (star, rest) = (with(Some(b"*")), with(Some(b">")));
+        let star = with(Some(b"*"));
+        let rest = with(Some(b">"));
         for (segments, fitting) in &mut ours {
             let segment = segments.next();
             more |= segment.is_some();

@@ -13,7 +13,8 @@ pub const NO_LINE: &str = "# none: a policy cannot list exactly this name";
 /// `subject` stands there as it is, so it may be a pattern. It is ignored where [`Capability`] has none.
 #[must_use]
 pub fn line(capability: Capability, subject: &str) -> String {
-    let (name, subject) = (subject, quote(subject));
+    let name = subject;
+    let subject = quote(subject);
     match capability {
         Capability::Queue => format!("[queues.{name}]"),
         Capability::Read(values) => format!("{} = {{ read = [{subject}] }}", values.name()),

@@ -39,7 +39,8 @@ impl Policy {
 /// As a policy writes it.
 impl Display for FsGrant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (host, guest) = (quote(&self.host.to_string_lossy()), quote(&self.guest));
+        let host = quote(&self.host.to_string_lossy());
+        let guest = quote(&self.guest);
         write!(f, "{{ host = {host}, guest = {guest}, write = {} }}", self.write)
     }
 }

@@ -120,7 +120,8 @@ pub fn least_policy(imports: &[String], exports: &[String], options: &Options) -
         "settings it may see, by name",
     );
     let is_command = wants.exports("wasi:cli/run");
-    let (args, stdin) = (wants.imports("wasi:cli/environment"), wants.imports("wasi:cli/stdin"));
+    let args = wants.imports("wasi:cli/environment");
+    let stdin = wants.imports("wasi:cli/stdin");
     option(&mut out, all, is_command && args, "args   = true", "the arguments after -- of `numax run`");
     option(&mut out, false, is_command && stdin, "stdin  = true", "the standard input of `numax run`");
     option(
@@ -200,7 +201,8 @@ fn values(out: &mut String, wants: &Wants<'_>, keys: &str, all: bool) {
     let can_watch = |values: Values| matches!(values, Values::Of(kind) if !Kind::EXTENDED.contains(&kind));
     let uses_none = access.iter().all(|(values, used)| !can_watch(*values) || *used == (false, false));
     for (values, (mut reads, writes)) in access {
-        let (name, uses) = (values.name(), reads || writes);
+        let name = values.name();
+        let uses = reads || writes;
         // Whoever is told of the changes of a family reads it; of families that it does not use that can only be guessed.
         let hears = told && can_watch(values);
         reads |= hears && (uses || uses_none);

@@ -117,7 +117,8 @@ fn define(module: &[u8], all: &mut Defined) -> Result<u64, NotWasm> {
     if !module.starts_with(&crate::legacy::HEADER) {
         return Err(NotWasm::Corrupt("a core module section does not contain a core module".into()));
     }
-    let (mut slots, mut imports) = (0, 0);
+    let mut slots = 0;
+    let mut imports = 0;
     for payload in Parser::new(0).parse_all(module) {
         match payload? {
             Payload::ImportSection(section) => {
@@ -197,9 +198,12 @@ fn written_out(whole: &[u8], depth: usize, defined: &mut Defined) -> Result<Size
             "it imports, exports or passes on a nested component; only instantiating one is supported".into(),
         )
     };
-    let (mut parser, mut rest, mut size) = (Parser::new(0), whole, Size::default());
+    let mut parser = Parser::new(0);
+    let mut rest = whole;
+    let mut size = Size::default();
     // By their indices; of a core module its overhead, if it stands here.
-    let (mut nested, mut modules) = (Vec::<Size>::new(), Vec::new());
+    let mut nested = Vec::<Size>::new();
+    let mut modules = Vec::new();
     while size.bytes <= MAX_BYTES && depth <= MAX_DEPTH {
         let Chunk::Parsed { payload, consumed } = parser.parse(rest, true)? else {
             return Err(NotWasm::cut());

@@ -312,7 +312,8 @@ mod tests {
             ("*", "*", true, true),
         ];
         for (own, other, overlaps, covers) in table {
-            let (parsed, asked) = (KeyPattern::parse(own).unwrap(), KeyPattern::parse(other).unwrap());
+            let parsed = KeyPattern::parse(own).unwrap();
+            let asked = KeyPattern::parse(other).unwrap();
             assert_eq!(
                 (parsed.overlaps(&asked), parsed.covers(&asked)),
                 (overlaps, covers),

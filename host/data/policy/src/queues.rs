@@ -136,7 +136,8 @@ fn queue(name: &str, value: &Value<'_>) -> Option<Queue> {
 fn duration(value: &Value<'_>, range: RangeInclusive<Duration>) -> Option<Duration> {
     let time = value.duration()?;
     if !range.contains(&time) {
-        let (least, most) = (written(*range.start()), written(*range.end()));
+        let least = written(*range.start());
+        let most = written(*range.end());
         value.report(format!("`{}` must be from {least} to {most}", value.name()), None);
     }
     Some(time)

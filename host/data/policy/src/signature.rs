@@ -34,7 +34,8 @@ impl Statement {
     /// The statement about these files' contents.
     #[must_use]
     pub fn about(name: &str, serial: u64, module: &[u8], policy: &str) -> Self {
-        let (module_sha256, policy_sha256) = (Sha256::digest(module).into(), Sha256::digest(policy).into());
+        let module_sha256 = Sha256::digest(module).into();
+        let policy_sha256 = Sha256::digest(policy).into();
         Self { module: name.to_owned(), serial, module_sha256, policy_sha256 }
     }
 

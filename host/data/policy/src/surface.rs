@@ -85,7 +85,9 @@ impl Surface {
         let cut = NotWasm::cut;
         let InstanceSize { overhead, memory } = nesting::check(bytes)?;
         let mut surface = Surface { overhead, memory, ..Surface::default() };
-        let (mut parser, mut rest, mut names) = (Parser::new(0), bytes, 0);
+        let mut parser = Parser::new(0);
+        let mut rest = bytes;
+        let mut names = 0;
         // By the index that an import names: the functions of each type, if it is that of an instance.
         let mut types: Vec<Vec<String>> = Vec::new();
         let mut async_types = HashSet::new();
@@ -170,7 +172,8 @@ impl Surface {
 
     fn of_core(bytes: &[u8]) -> Result<Self, NotWasm> {
         let InstanceSize { overhead, memory } = nesting::check_core(bytes)?;
-        let (mut surface, mut names) = (Surface { core: true, overhead, memory, ..Surface::default() }, 0);
+        let mut surface = Surface { core: true, overhead, memory, ..Surface::default() };
+        let mut names = 0;
         for payload in Parser::new(0).parse_all(bytes) {
             match payload? {
                 Payload::ImportSection(section) => {

@@ -64,7 +64,8 @@ impl TomlError {
     #[must_use]
     pub fn render(&self, colour: bool) -> String {
         let renderer = if colour { Renderer::styled() } else { Renderer::plain() };
-        let (mut counted, mut line) = (0, 1);
+        let mut counted = 0;
+        let mut line = 1;
         let mut parts = Vec::new();
         for issue in &self.issues {
             // Spans come from the parser, but one that is off must not end the program.
@@ -78,7 +79,8 @@ impl TomlError {
 
     fn group<'a>(&'a self, issue: &'a Issue, start: usize, line: usize) -> Group<'a> {
         let end = self.source.floor_char_boundary(issue.span.end.clamp(start, start + MAX_SHOWN));
-        let (before, after) = (&self.source[..start], &self.source[end..]);
+        let before = &self.source[..start];
+        let after = &self.source[end..];
         let line_start = before.rfind('\n').map_or(0, |at| at + 1);
         let from = line_start.max(self.source.ceil_char_boundary(start.saturating_sub(MAX_SHOWN)));
         let after = &after[..after.floor_char_boundary(MAX_SHOWN)];
@@ -109,7 +111,8 @@ fn shortened(text: &str) -> Cow<'_, str> {
     if text.len() <= 2 * MAX_SHOWN {
         return text.into();
     }
-    let (head, tail) = (text.floor_char_boundary(MAX_SHOWN), text.ceil_char_boundary(text.len() - MAX_SHOWN));
+    let head = text.floor_char_boundary(MAX_SHOWN);
+    let tail = text.ceil_char_boundary(text.len() - MAX_SHOWN);
     format!("{}...{}", &text[..head], &text[tail..]).into()
 }
 

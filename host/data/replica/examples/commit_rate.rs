@@ -21,7 +21,9 @@ async fn main() -> Result<(), Failure> {
         _ => Durability::default(),
     };
     let mut number = |default: u64| args.next().and_then(|arg| arg.parse().ok()).unwrap_or(default);
-    let (tasks, seconds, keys) = (number(256), number(3), number(10_000).max(1));
+    let tasks = number(256);
+    let seconds = number(3);
+    let keys = number(10_000).max(1);
     let dir = std::env::temp_dir().join(format!("numax-commit-rate-{}", std::process::id()));
     let mut config = ReplicaConfig::new(&dir, NodeId([1; 32]));
     config.core.durability = durability;

@@ -19,7 +19,8 @@ const ROUNDS: usize = 500;
 fn main() -> Result<(), Failure> {
     let mut args = std::env::args().skip(1).map(|arg| arg.parse::<usize>());
     let mut number = |default| args.next().unwrap_or(Ok(default));
-    let (largest, longest) = (number(1_000_000)?, number(100_000)?);
+    let largest = number(1_000_000)?;
+    let longest = number(100_000)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let dir = std::env::temp_dir().join(format!("numax-value-cost-{}", std::process::id()));
     let replica = Replica::open(ReplicaConfig::new(&dir, NodeId([1; 32])))?;
@@ -78,7 +79,8 @@ impl World<'_> {
     }
 
     fn sets_and_maps(&self) -> Result<(), Failure> {
-        let (set, map) = (Key::new(format!("s{}", self.size))?, Key::new(format!("m{}", self.size))?);
+        let set = Key::new(format!("s{}", self.size))?;
+        let map = Key::new(format!("m{}", self.size))?;
         for from in (0..self.size).step_by(FILL) {
             self.turn(|draft| {
                 for n in from..self.size.min(from + FILL) {

@@ -168,7 +168,8 @@ impl Changes {
         self.more.extend(self.first.take().map(|first| ((first.0.kind, first.0.key.clone()), first)));
         let all = Vec::from_iter(self.more.values());
         let mut part = all.chunk_by(|a, b| a.0.kind == b.0.kind).max_by_key(|it| weight(it))?;
-        let (least, mut prefix) = (weight(part) / 8, Vec::new());
+        let least = weight(part) / 8;
+        let mut prefix = Vec::new();
         while let at @ ..MAX_PREFIX = prefix.len()
             && let Some(narrower @ [(change, _), ..]) = branches(part, at).max_by_key(|it| weight(it))
             && let Some(byte) = change.key.as_bytes().get(at).filter(|_| at == 0 || weight(narrower) > least)
@@ -186,7 +187,8 @@ impl Changes {
                 Range { to: past(&prefix), from: prefix.clone().into(), back: false },
             )],
         };
-        let (heavy, mut spared) = (heavy.concat(), BTreeSet::new());
+        let heavy = heavy.concat();
+        let mut spared = BTreeSet::new();
         let removals = Vec::from_iter(heavy.iter().copied().filter(|(change, _)| change.removed));
         spare(&removals, prefix.len(), weight(&heavy) / 2, &mut spared);
         let names = heavy.iter().map(|(change, _)| (change.kind, change.key.clone()));
@@ -216,7 +218,8 @@ fn weight(changes: &[&Counted]) -> usize {
 
 /// The keys from the first of some changes to the last.
 fn span(changes: &[&Counted]) -> Option<(Kind, Range)> {
-    let ((first, _), (last, _)) = (changes.first()?, changes.last()?);
+    let (first, _) = changes.first()?;
+    let (last, _) = changes.last()?;
     Some((
         first.kind,
         Range { from: first.key.bytes().clone(), to: Some(next(last.key.as_bytes())), back: false },
@@ -250,7 +253,8 @@ mod tests {
 
     /// Removes three values under one prefix and floods others. Gives how many of the three are listed, and how many are missed.
     fn beside_floods(own: &str, others: &[String], op: OpKind, before: usize) -> (usize, usize) {
-        let (mut changes, mut missed) = (Changes::default(), Vec::new());
+        let mut changes = Changes::default();
+        let mut missed = Vec::new();
         let key = |(n, prefix): (usize, &str)| Key::new(format!("{prefix}/{n}")).unwrap();
         let few = Vec::from_iter([own; 3].into_iter().enumerate().map(key));
         let many = Vec::from_iter(others.iter().map(String::as_str).cycle().take(3000).enumerate().map(key));

@@ -43,7 +43,8 @@ impl Places {
         }
         let last = self.named.insert(key.clone(), near.cloned());
         let again = last.is_some_and(|last| last.as_ref() == near);
-        let (writer, fresh) = (self.name, self.inserted);
+        let writer = self.name;
+        let fresh = self.inserted;
         Position::between(Insertion { side, left, right, writer, fresh, again }, mine)
     }
 }

@@ -30,7 +30,8 @@ mod tests {
 
     #[test]
     fn a_flood_is_one_line_with_its_count() {
-        let (seldom, start) = (Seldom::default(), Instant::now());
+        let seldom = Seldom::default();
+        let start = Instant::now();
         assert_eq!(seldom.due(start), Some(1));
         for ms in 0..9_999 {
             assert_eq!(seldom.due(start + Duration::from_millis(ms)), None);

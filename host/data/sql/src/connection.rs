@@ -156,7 +156,8 @@ impl Connection {
         if !query.parameters.is_empty() {
             bind(&mut plan, query.parameters)?;
         }
-        let (mut steps, mut lines) = (plan.raw_query(), Vec::new());
+        let mut steps = plan.raw_query();
+        let mut lines = Vec::new();
         let mut depths = HashMap::<i64, usize>::new();
         while let Some(step) = steps.next()? {
             let depth = depths.get(&step.get::<_, i64>("parent")?).map_or(0, |depth| depth + 1);
@@ -188,7 +189,8 @@ impl Connection {
 }
 
 fn bind(statement: &mut Statement<'_>, parameters: &[Value]) -> Result<(), QueryFault> {
-    let (expected, given) = (statement.parameter_count(), parameters.len());
+    let expected = statement.parameter_count();
+    let given = parameters.len();
     if expected != given {
         return Err(QueryFault::invalid(format!(
             "the query needs one parameter for each placeholder: expected {expected}, got {given}"
@@ -202,7 +204,9 @@ fn bind(statement: &mut Statement<'_>, parameters: &[Value]) -> Result<(), Query
 
 fn collect_rows(statement: &mut Statement<'_>, query: &Query<'_>) -> Result<Vec<Vec<Value>>, QueryFault> {
     let columns = statement.column_count();
-    let (mut source, mut rows, mut bytes) = (statement.raw_query(), Vec::new(), 0);
+    let mut source = statement.raw_query();
+    let mut rows = Vec::new();
+    let mut bytes = 0;
     while let Some(row) = source.next()? {
         if rows.len() == query.max_rows {
             return Err(QueryFault::invalid(format!(

@@ -51,10 +51,14 @@ impl Database {
     /// # Errors
     /// When the thread cannot start.
     pub fn open(replica: &Replica, folder: &Path, tables: &[Table]) -> Result<Self, Error> {
-        let (shared, pool) = (Arc::new(Shared::new(tables)), Arc::new(Pool::default()));
+        let shared = Arc::new(Shared::new(tables));
+        let pool = Arc::new(Pool::default());
         let follow = {
-            let (shared, replica, span) = (shared.clone(), replica.clone(), tracing::Span::current());
-            let (pool, folder) = (pool.clone(), folder.to_path_buf());
+            let shared = shared.clone();
+            let replica = replica.clone();
+            let span = tracing::Span::current();
+            let pool = pool.clone();
+            let folder = folder.to_path_buf();
             move || span.in_scope(|| follower::run(&shared, &pool, replica, &folder))
         };
         let thread = thread::Builder::new().name("numax-sql".to_string()).spawn(follow);

@@ -33,7 +33,8 @@ pub fn dry_run(tables: &[Table], statement: &str) -> Result<Answer, Error> {
     };
     let cannot_create = |error: String| Error::Unavailable(format!("cannot create the tables: {error}"));
     let mut connection = create().map_err(|error| cannot_create(error.to_string()))?;
-    let (query, began) = (Query::first_rows(statement, 1), Instant::now());
+    let query = Query::first_rows(statement, 1);
+    let began = Instant::now();
     let answer = connection.limited(move || began.elapsed() < TIMEOUT, |it| it.query(&query, tables));
     answer.map_err(|fault| match fault {
         QueryFault::Failed(error) => error,

@@ -50,7 +50,8 @@ fn list(folder: &Path) -> io::Result<Vec<Listed>> {
     let parse = |path: PathBuf| {
         let (stem, suffix) = path.file_name()?.to_str()?.split_once(".sqlite")?;
         let (hash, number) = stem.split_once('-')?;
-        let (hash, number) = (hash.to_string(), number.parse::<u32>().ok()?.into());
+        let hash = hash.to_string();
+        let number = number.parse::<u32>().ok()?.into();
         let is_hash = hash.len() == HASH_DIGITS && hash.bytes().all(|digit| digit.is_ascii_hexdigit());
         (is_hash && ["", "-wal", "-shm", "-journal"].contains(&suffix)).then_some(Listed {
             path,

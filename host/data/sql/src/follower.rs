@@ -149,7 +149,8 @@ impl Follower<'_> {
     /// Commits a transaction, and publishes it to queries.
     fn catch_up(&self, tracker: &mut Tracker, path: &Arc<Path>) -> Result<(), Fault> {
         let (moment, committed) = tracker.catch_up()?;
-        let (mut failure, wal_bytes) = (None, tracker.writer.wal.bytes());
+        let mut failure = None;
+        let wal_bytes = tracker.writer.wal.bytes();
         self.shared.state.send_modify(|state| {
             match state.target.as_mut().filter(|target| target.path == *path) {
                 Some(target) => {

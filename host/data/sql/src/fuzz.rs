@@ -29,7 +29,9 @@ pub fn record(input: Bytes) -> bool {
     let members = json::members(&input);
     let values = members.iter().flat_map(|members| members.values().copied());
     for text in values.chain([&input[..]]).filter_map(json::valid) {
-        let (string, integer, compact) = (json::string(text), json::integer(text), json::compact(text));
+        let string = json::string(text);
+        let integer = json::integer(text);
+        let compact = json::compact(text);
         assert_eq!(json::is_too_deep(text), json::is_too_deep(&compact));
         assert!(json::valid(compact.as_bytes()).is_some());
         assert!(serde_json::from_str(text).ok().is_none_or(|expected| string == Some(expected)));

@@ -158,7 +158,8 @@ fn refusal(action: &AuthAction<'_>) -> Option<String> {
 /// Lists the tables and indexes that a statement's program opens.
 fn opened_by(connection: &Connection, sql: &str) -> rusqlite::Result<Vec<Object>> {
     let mut program = connection.prepare(&format!("EXPLAIN {sql}"))?;
-    let (mut instructions, mut opened) = (program.raw_query(), Vec::new());
+    let mut instructions = program.raw_query();
+    let mut opened = Vec::new();
     while let Some(instruction) = instructions.next()? {
         match &*instruction.get::<_, String>("opcode")? {
             "OpenRead" | "ReopenIdx" => {

@@ -34,7 +34,8 @@ fn members_at<'a>(json: &[u8], original: &'a [u8]) -> Option<BTreeMap<String, &'
 /// The names of columns are ASCII, so they stay as they are.
 fn mask_invalid_values(json: &[u8]) -> Vec<u8> {
     let mut masked = Vec::from_iter(json.iter().map(|byte| if byte.is_ascii() { *byte } else { b'?' }));
-    let (mut at, mut in_string) = (0, false);
+    let mut at = 0;
+    let mut in_string = false;
     while let Some(rest) = masked.get_mut(at..) {
         match rest {
             [b'\\', b'u', digit @ (b'd' | b'D'), ..] => *digit = b'e',
@@ -102,7 +103,8 @@ pub(crate) fn integer(json: &str) -> Option<i64> {
 
 /// The characters of valid JSON, and for each whether it is inside a string.
 fn quoted_chars(json: &str) -> impl Iterator<Item = (char, bool)> {
-    let (mut in_string, mut escaped) = (false, false);
+    let mut in_string = false;
+    let mut escaped = false;
     json.chars().map(move |c| {
         in_string ^= c == '"' && !escaped;
         escaped = c == '\\' && !escaped;

@@ -43,7 +43,8 @@ pub(crate) fn scan(
         if !is_content || table.id_of(key.as_bytes()).is_none() {
             return Ok(());
         }
-        let (row, entry) = (OneRow(row), subkey.get(1..).unwrap_or_default());
+        let row = OneRow(row);
+        let entry = subkey.get(1..).unwrap_or_default();
         let content = match table.source {
             Source::Maps => {
                 if let Some((key, fields)) = map.take_if(|(current, _)| current != key) {

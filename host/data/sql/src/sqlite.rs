@@ -146,7 +146,10 @@ fn install_allocator() -> Option<()> {
     let mut methods: ffi::sqlite3_mem_methods = unsafe { std::mem::zeroed() };
     // SAFETY: this option takes a pointer to such a struct. This crate makes no other call to SQLite before or during this one.
     succeeded(unsafe { ffi::sqlite3_config(ffi::SQLITE_CONFIG_GETMALLOC, &raw mut methods) })?;
-    let (malloc, free, realloc, size) = (methods.xMalloc?, methods.xFree?, methods.xRealloc?, methods.xSize?);
+    let malloc = methods.xMalloc?;
+    let free = methods.xFree?;
+    let realloc = methods.xRealloc?;
+    let size = methods.xSize?;
     DEFAULT.set(Allocator { malloc, free, realloc, size }).ok()?;
     methods.xMalloc = Some(counted_malloc);
     methods.xFree = Some(counted_free);

@@ -41,7 +41,8 @@ fn instr(call: &Context<'_>) -> Option<i64> {
     let offset = match (call.get_raw(0), call.get_raw(1)) {
         (ValueRef::Blob(haystack), ValueRef::Blob(needle)) => memchr::memmem::find(haystack, needle),
         _ => {
-            let (haystack, needle) = (text(call, 0)?, text(call, 1)?);
+            let haystack = text(call, 0)?;
+            let needle = text(call, 1)?;
             haystack.find(&*needle).map(|at| haystack[..at].chars().count())
         }
     };
@@ -62,7 +63,8 @@ fn replace(call: &Context<'_>) -> rusqlite::Result<Option<String>> {
 }
 
 fn trim(call: &Context<'_>, start: bool, end: bool) -> Option<String> {
-    let (subject, characters) = (text(call, 0)?, text(call, 1)?);
+    let subject = text(call, 0)?;
+    let characters = text(call, 1)?;
     let characters: HashSet<char> = characters.chars().collect();
     let rest = subject.trim_start_matches(|c| start && characters.contains(&c));
     Some(rest.trim_end_matches(|c| end && characters.contains(&c)).to_string())

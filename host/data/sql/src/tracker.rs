@@ -173,7 +173,8 @@ impl Tracker {
             self.generation = self.replica.generation();
             self.record_due = Instant::now() + RECORD_INTERVAL;
         }
-        let (replica, mut pause_rows) = (self.replica.clone(), PAUSE_ROWS);
+        let replica = self.replica.clone();
+        let mut pause_rows = PAUSE_ROWS;
         let moment = loop {
             check_running(&self.shared, &replica)?;
             let has_all = self.receive(CHANGES_BYTES)?;
@@ -247,7 +248,8 @@ impl Tracker {
     /// Takes the batches of `wanted` that are not noted from the log.
     fn read_log(&mut self, wanted: &VersionVector) -> Result<(), Fault> {
         const TRIMMED: Fault = Fault::Stale("the log no longer has the writes that they lack");
-        let (from, mut cursor) = (self.noted.clone(), None);
+        let from = self.noted.clone();
+        let mut cursor = None;
         loop {
             check_running(&self.shared, &self.replica)?;
             let page = self.replica.batches_after(&from, cursor, LOG_PAGE_BYTES).map_err(|_| TRIMMED)?;

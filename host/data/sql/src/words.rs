@@ -58,7 +58,9 @@ fn split_chars<E>(
     chars: impl Iterator<Item = (Range<usize>, char)>,
     mut emit: impl FnMut(&str, Range<usize>) -> Result<(), E>,
 ) -> Result<(), E> {
-    let (mut token, mut bytes, mut current) = (String::new(), 0..0, Class::Separator);
+    let mut token = String::new();
+    let mut bytes = 0..0;
+    let mut current = Class::Separator;
     for (at, c) in chars.chain([(0..0, ' ')]) {
         let class = class(c);
         let continues = class == Class::Mark || (class, current) == (Class::Letter, Class::Letter);

@@ -93,7 +93,8 @@ impl Writer {
     /// Syncs a filled file, and reopens it with a journal.
     pub(crate) fn finish_building(mut self, path: &Path) -> Result<Self, Fault> {
         self.commit()?;
-        let (shared, logged_misfits) = (self.shared.clone(), std::mem::take(&mut self.logged_misfits));
+        let shared = self.shared.clone();
+        let logged_misfits = std::mem::take(&mut self.logged_misfits);
         drop(self);
         let synced = File::options().write(true).open(path).and_then(|file| file.sync_all());
         synced.map_err(|error| Fault::Failed(format!("cannot sync {}: {error}", path.display())))?;

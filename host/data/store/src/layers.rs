@@ -9,7 +9,8 @@ pub fn overlaid<K: Ord, V>(
     lower: impl IntoIterator<Item = (K, V)>,
     back: bool,
 ) -> impl Iterator<Item = (K, V)> {
-    let (mut upper, mut lower) = (upper.into_iter().peekable(), lower.into_iter().peekable());
+    let mut upper = upper.into_iter().peekable();
+    let mut lower = lower.into_iter().peekable();
     iter::from_fn(move || {
         let (Some((above, _)), Some((below, _))) = (upper.peek(), lower.peek()) else {
             return upper.next().or_else(|| lower.next());

@@ -249,7 +249,9 @@ impl KvBackend for MemBackend {
 
     fn view(&self) -> Result<Arc<dyn KvRead>, KvError> {
         let state = self.alive()?;
-        let (rows, unreadable, ruined) = (state.rows.clone(), state.unreadable.clone(), state.ruined);
+        let rows = state.rows.clone();
+        let unreadable = state.unreadable.clone();
+        let ruined = state.ruined;
         let state = Mutex::new(State { rows, unreadable, ruined, ..State::default() });
         Ok(Arc::new(Self { faults: self.faults.clone(), state }))
     }

@@ -119,9 +119,11 @@ pub fn copy_rows(from: &dyn KvRead, to: &dyn KvBackend) -> Result<(), KvError> {
 /// # Errors
 /// The engine's: also the way to find out whether all of it can be read.
 pub fn fingerprint(engine: &dyn KvRead, mut progress: impl FnMut(u64)) -> Result<Fingerprint, KvError> {
-    let (mut out, mut seen) = (Fingerprint::default(), 0_u64);
+    let mut out = Fingerprint::default();
+    let mut seen = 0_u64;
     for table in Table::ALL {
-        let (mut rows, mut sum) = (0_u64, Sha256::new());
+        let mut rows = 0_u64;
+        let mut sum = Sha256::new();
         for_each_row(engine, table, |key, value| {
             for part in [&key, &value] {
                 sum.update((part.len() as u64).to_be_bytes());

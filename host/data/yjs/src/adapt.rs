@@ -22,7 +22,8 @@ pub(crate) type Hooks = BTreeMap<ID, String>;
 /// An XML hook becomes a map, and its name goes to `hooks`. A subdocument becomes an object with its options and guid. Values
 /// in the old JSON encoding get the binary one.
 pub(crate) fn adapted<'a>(mut item: Struct<'a>, hooks: &mut Hooks) -> Result<Struct<'a>, Error> {
-    let (mut input, mut content) = (Input::new(&item.content), Vec::new());
+    let mut input = Input::new(&item.content);
+    let mut content = Vec::new();
     match item.kind {
         TYPE if item.content.first() == Some(&XML_HOOK) => {
             input.byte()?;
@@ -76,7 +77,8 @@ fn without_lone_surrogates(json: &str) -> String {
         let unit = u16::from_str_radix(text.strip_prefix("\\u")?.get(..4)?, 16).ok();
         unit.filter(|unit| (0xd800..0xe000).contains(unit))
     };
-    let (mut out, mut rest) = (String::new(), json);
+    let mut out = String::new();
+    let mut rest = json;
     while !rest.is_empty() {
         let mut units = Vec::new();
         while let Some(unit) = surrogate(rest) {

@@ -87,9 +87,13 @@ impl Update {
     /// # Errors
     /// The bytes are malformed, or a value is too deep or too large.
     pub fn decode(bytes: &[u8]) -> Result<Self, Error> {
-        let (mut input, mut builder, mut clients) = (Input::new(bytes), Builder::default(), BTreeSet::new());
+        let mut input = Input::new(bytes);
+        let mut builder = Builder::default();
+        let mut clients = BTreeSet::new();
         for _ in 0..input.number()? {
-            let (count, client, mut clock) = (input.number()?, input.client()?, input.clock(0)?);
+            let count = input.number()?;
+            let client = input.client()?;
+            let mut clock = input.clock(0)?;
             if !clients.insert(client) {
                 return Err(input.malformed("repeated client"));
             }
@@ -118,7 +122,8 @@ impl Update {
     /// The same update with neighbouring structs joined, and without deleted content and garbage. `deletes` and `garbage` are
     /// those of the whole document.
     pub(crate) fn stripped(&self, deletes: &Deletes, garbage: &Garbage, strip: Strip) -> Result<Self, Error> {
-        let (mut builder, none) = (Builder { joins_values: true, ..Builder::default() }, Ranges::default());
+        let mut builder = Builder { joins_values: true, ..Builder::default() };
+        let none = Ranges::default();
         for ((client, _), run) in &self.runs {
             let deleted = deletes.get(client).unwrap_or(&none);
             // Most runs of a large document have nothing to drop and little to join, and need no copy.
@@ -180,7 +185,8 @@ fn widened(own: &Deletes, all: &Deletes) -> Deletes {
 
 /// About how many bytes of a struct's content it saves to drop `deleted`.
 fn savings(item: &Struct<'_>, deleted: &Ranges) -> usize {
-    let (mut units, mut cuts) = (0, 0);
+    let mut units = 0;
+    let mut cuts = 0;
     for (start, end) in deleted.within(item.clock, item.end) {
         units += (end - start) as usize;
         cuts += usize::from(item.clock < start) + usize::from(end < item.end);

@@ -72,7 +72,8 @@ impl RichDocument {
         if groups.is_empty() && !self.segments.values().any(is_candidate) {
             return Vec::new();
         }
-        let (deletes, mut unread) = (Update::deletes_of(&self.updates()), budget.read);
+        let deletes = Update::deletes_of(&self.updates());
+        let mut unread = budget.read;
         let candidates = self.segments.iter().filter(|(_, segment)| is_candidate(segment));
         let mut candidates: Vec<_> =
             candidates.map(|(id, segment)| (Reverse(segment.waste), id.clone(), segment.size())).collect();
@@ -124,7 +125,9 @@ impl RichDocument {
         strip: Strip,
         budget: &mut Budget,
     ) -> Option<Vec<RowChange>> {
-        let (mut changes, mut updates, mut size) = (Vec::new(), Vec::new(), 0);
+        let mut changes = Vec::new();
+        let mut updates = Vec::new();
+        let mut size = 0;
         for id in group {
             let segment = self.segments.get(id)?;
             let removal = |(name, _)| RowChange { name, value: None, replaces: segment.row_bytes };

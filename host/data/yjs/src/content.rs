@@ -50,8 +50,11 @@ impl Content {
     /// # Errors
     /// [`Error::Unreadable`] if that exceeds the limits, or the document's structure is invalid.
     pub fn of(document: &RichDocument, client: u64, limits: &ReadLimits<'_>) -> Result<Self, Error> {
-        let (all, mut pieces, mut memory) = (document.compacted()?, Pieces::new(STEP), 0);
-        let (mut hooks, mut text_units) = (Hooks::new(), BTreeMap::<u64, Vec<_>>::new());
+        let all = document.compacted()?;
+        let mut pieces = Pieces::new(STEP);
+        let mut memory = 0;
+        let mut hooks = Hooks::new();
+        let mut text_units = BTreeMap::<u64, Vec<_>>::new();
         // Writers have checked their own updates, but not the union with concurrent ones.
         Outline::default().extend(&all, |item, checked| {
             checked.map_err(unreadable)?;
@@ -103,7 +106,8 @@ impl Content {
     /// # Errors
     /// The part is a map, an array or XML.
     pub fn text(&self, part: &str) -> Result<String, Error> {
-        let (txn, mut out) = (self.doc.transact(), String::new());
+        let txn = self.doc.transact();
+        let mut out = String::new();
         let Some(text) = txn.get_text(part) else { return Ok(out) };
         if !matches!(Shape::of(&txn, part), Shape::Text | Shape::Empty) {
             return Err(Error::NotText(part.to_owned()));
@@ -122,8 +126,10 @@ impl Content {
     /// # Errors
     /// The part is not a text, or the range is outside it or splits a character.
     pub fn replace(self, part: &str, index: u32, len: u32, chunk: &str) -> Result<Update, Error> {
-        let (old, text) = (self.text(part)?, self.doc.get_or_insert_text(part));
-        let (end, size) = (u64::from(index) + u64::from(len), text.len(&self.doc.transact()));
+        let old = self.text(part)?;
+        let text = self.doc.get_or_insert_text(part);
+        let end = u64::from(index) + u64::from(len);
+        let size = text.len(&self.doc.transact());
         if end > size.into() {
             return Err(EditError::OutOfRange { index: end, size }.into());
         }

@@ -73,7 +73,8 @@ impl RichDocument {
             if version == known {
                 return Ok(version);
             }
-            let (index, (news, reached)) = (segment::index(segments)?, text::read_since(plain, known)?);
+            let index = segment::index(segments)?;
+            let (news, reached) = text::read_since(plain, known)?;
             // A scan during a commit can miss both a compaction's input and its output.
             if reached != version {
                 continue;
@@ -170,7 +171,8 @@ impl RichDocument {
     /// # Errors
     /// See [`diff`](Self::diff).
     pub fn news(&self, update: &Update) -> Result<Update, Error> {
-        let (mut news, updates) = (Update::structs_since(&[update], &self.clocks())?, self.updates());
+        let mut news = Update::structs_since(&[update], &self.clocks())?;
+        let updates = self.updates();
         for (client, ranges) in &update.deletes {
             let known = updates.iter().filter_map(|known| known.deletes.get(client));
             let new = known.fold(ranges.clone(), |rest, known| rest.without(known));

@@ -27,7 +27,8 @@ pub(crate) struct Garbage {
 impl Garbage {
     /// Decodes a whole document.
     pub fn of(document: &Update) -> Result<Self, Error> {
-        let (mut tree, mut entries) = (Tree::default(), MapEntries::default());
+        let mut tree = Tree::default();
+        let mut entries = MapEntries::default();
         Outline::default().extend(document, |item, _| {
             let node = tree.add(&item, &document.deletes);
             if node.is_entry && !node.is_collected {
@@ -153,7 +154,9 @@ impl Tree {
     fn into_garbage(self) -> Garbage {
         let mut garbage = Garbage::default();
         for (client, structs) in self.clients {
-            let (mut clock, mut collected, mut overwritten) = (0, Vec::new(), Vec::new());
+            let mut clock = 0;
+            let mut collected = Vec::new();
+            let mut overwritten = Vec::new();
             for (end, index) in structs {
                 match self.nodes.get(index as usize) {
                     Some(node) if node.is_collected => append(&mut collected, clock, end),

@@ -43,7 +43,8 @@ impl<'a> Input<'a> {
     }
 
     pub fn number(&mut self) -> Result<u64, Error> {
-        let (mut value, mut shift) = (0, 0);
+        let mut value = 0;
+        let mut shift = 0;
         while shift < 56 {
             let byte = self.byte()?;
             value |= u64::from(byte & 0x7f) << shift;
@@ -86,11 +87,14 @@ impl<'a> Input<'a> {
 
     /// Skips a string that holds JSON. Invalid JSON would make every editor fail to open the document.
     pub fn json(&mut self, may_be_undefined: bool) -> Result<(), Error> {
-        let (start, text) = (self.at, self.string()?);
+        let start = self.at;
+        let text = self.string()?;
         if serde_json::from_str::<IgnoredAny>(text).is_err() && !(may_be_undefined && text == "undefined") {
             return Err(self.malformed("JSON"));
         }
-        let (mut depth, mut is_quoted, mut bytes) = (0, false, text.bytes());
+        let mut depth = 0;
+        let mut is_quoted = false;
+        let mut bytes = text.bytes();
         self.values += 1;
         while let Some(byte) = bytes.next() {
             match byte {
@@ -139,7 +143,8 @@ impl<'a> Input<'a> {
     pub fn deletes(mut self) -> Result<Deletes, Error> {
         let mut deletes = Deletes::new();
         for _ in 0..self.number()? {
-            let (client, mut ranges) = (self.client()?, Vec::new());
+            let client = self.client()?;
+            let mut ranges = Vec::new();
             for _ in 0..self.number()? {
                 let start = self.clock(0)?;
                 ranges.push((start, self.clock(start)?));

@@ -83,7 +83,8 @@ impl Reader<'_> {
         let mut parts = Parts::default();
         for (name, _) in self.txn.root_refs() {
             let Some(text) = self.txn.get_text(name) else { continue };
-            let (root, shape) = (branch(&text), Shape::of(self.txn, name));
+            let root = branch(&text);
+            let shape = Shape::of(self.txn, name);
             let content = match shape {
                 Shape::Empty => continue,
                 Shape::Map => self.map(root),
@@ -141,7 +142,8 @@ impl Reader<'_> {
 
     /// A text as Quill's operations, and the number of units in them.
     fn delta(&self, shared: BranchPtr) -> (Vec<Value>, usize) {
-        let (mut operations, mut units) = (Vec::<(Value, Option<Value>)>::new(), 0);
+        let mut operations = Vec::<(Value, Option<Value>)>::new();
+        let mut units = 0;
         for chunk in TextRef::from(shared).diff(self.txn, YChange::identity) {
             let attributes =
                 chunk.attributes.map(|all| object(all.iter().map(|(key, it)| (&**key, any(it)))));

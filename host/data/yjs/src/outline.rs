@@ -72,7 +72,8 @@ impl Outline {
         let mut ready = update.clients();
         let queue = |client| update.runs_of(client).flat_map(move |run| run.structs(client)).peekable();
         // A client has a queue only while it waits.
-        let (mut queues, mut waiting) = (BTreeMap::new(), BTreeMap::<ItemId, Vec<u64>>::new());
+        let mut queues = BTreeMap::new();
+        let mut waiting = BTreeMap::<ItemId, Vec<u64>>::new();
         while let Some(client) = ready.pop() {
             let mut items = queues.remove(&client).unwrap_or_else(|| Box::new(queue(client)));
             loop {
@@ -104,7 +105,8 @@ impl Outline {
         for (client, clock) in before {
             self.truncate(client, clock);
         }
-        let (awaited, ids) = (awaited?, update.ids());
+        let awaited = awaited?;
+        let ids = update.ids();
         let is_in_update =
             |id: &ItemId| ids.get(&id.client).is_some_and(|own| own.covers(id.clock, id.clock + 1));
         match awaited.is_empty() {

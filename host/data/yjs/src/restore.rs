@@ -60,8 +60,10 @@ mod tests {
     /// What an editor writes that has seen no other. All editors write the same keys and positions.
     fn edits(client: u64) -> Update {
         let doc = Doc::with_options(Options::with_guid_and_client_id("".into(), ClientID::new(client)));
-        let (map, list) = (doc.get_or_insert_map("map"), doc.get_or_insert_array("list"));
-        let (text, word) = (doc.get_or_insert_text("text"), format!("by {client};"));
+        let map = doc.get_or_insert_map("map");
+        let list = doc.get_or_insert_array("list");
+        let text = doc.get_or_insert_text("text");
+        let word = format!("by {client};");
         let mut txn = doc.transact_mut();
         map.insert(&mut txn, "winner", word.as_str());
         map.insert(&mut txn, word.as_str(), MapPrelim::default()).insert(&mut txn, "nested", word.as_str());
@@ -94,8 +96,8 @@ mod tests {
         let content = source.compacted().unwrap();
         assert!(content.is_complete());
         for clients in [&[900, 5, 70][..], &[900, 5, 70, 6, u32::MAX.into()], &[1], &[]] {
-            let (mut stored, update) =
-                (document(clients), document(clients).replacement(&content, 3).unwrap());
+            let mut stored = document(clients);
+            let update = document(clients).replacement(&content, 3).unwrap();
             yrs::Update::decode_v1(&update.encode()).unwrap();
             merge(&mut stored, &update);
             assert_eq!(json(&stored), json(&source), "{clients:?}");

@@ -54,7 +54,8 @@ pub(crate) struct Segment {
 impl Segment {
     /// Encodes an update. Also returns the segment's id.
     pub fn new(mut update: Update, source: Source) -> (Bytes, Self) {
-        let (mut out, mut ends) = (Vec::with_capacity(update.size() + 12), Vec::new());
+        let mut out = Vec::with_capacity(update.size() + 12);
+        let mut ends = Vec::new();
         out.extend([VERSION, source as u8]);
         put_varint(&mut out, update.runs.len() as u64);
         for ((client, _), run) in &update.runs {
@@ -79,7 +80,8 @@ impl Segment {
 
     /// The names and values of its rows. The index row is the last.
     pub fn rows(&self, id: &[u8]) -> Vec<(Bytes, Bytes)> {
-        let (mut index, mut rows) = (Vec::new(), Vec::new());
+        let mut index = Vec::new();
+        let mut rows = Vec::new();
         put_varint(&mut index, self.size() as u64);
         if self.size() <= INLINE {
             index.extend_from_slice(&self.bytes);
@@ -144,11 +146,15 @@ fn assemble(
 }
 
 fn decode(bytes: &Bytes) -> Result<Update, Error> {
-    let (mut input, mut update) = (Input::new(bytes), Update::default());
+    let mut input = Input::new(bytes);
+    let mut update = Update::default();
     let (VERSION, _source) = (input.byte()?, input.byte()?) else { return Err(input.malformed("version")) };
     for _ in 0..input.number()? {
-        let (client, clock) = (input.client()?, input.clock(0)?);
-        let (end, count, structs) = (input.clock(clock)?, input.number()?, input.buffer()?);
+        let client = input.client()?;
+        let clock = input.clock(0)?;
+        let end = input.clock(clock)?;
+        let count = input.number()?;
+        let structs = input.buffer()?;
         if end == clock || count > structs.len() as u64 {
             return Err(input.malformed("run"));
         }
@@ -160,7 +166,8 @@ fn decode(bytes: &Bytes) -> Result<Update, Error> {
 /// The id and index row of each segment, ordered by id.
 pub(crate) fn index(rows: &dyn RowsInOrder) -> Result<Vec<(Bytes, Bytes)>, ApplyError> {
     const PAGE: usize = 256;
-    let (mut all, mut range) = (Vec::new(), Range::default().within(&[INDEX_ROW]));
+    let mut all = Vec::new();
+    let mut range = Range::default().within(&[INDEX_ROW]);
     loop {
         let page = entries::list(rows, KIND, &range, PAGE)?;
         all.extend(page.iter().map(|(name, entry)| (name.slice(1..), entry.clone())));

@@ -138,7 +138,8 @@ impl<'a> Struct<'a> {
 
     /// Writes it with other client ids in its origins and its parent.
     pub fn write_renamed(&self, rename: impl Fn(u64) -> u64, out: &mut Vec<u8>) -> Result<(), Error> {
-        let (mut input, mut place) = (Input::new(self.place), Vec::new());
+        let mut input = Input::new(self.place);
+        let mut place = Vec::new();
         if self.parent.is_some() {
             place.push(input.byte()?);
             put_varint(&mut place, rename(input.client()?));
@@ -165,7 +166,8 @@ impl<'a> Struct<'a> {
         if self.content.is_empty() {
             return Ok((clock, 0));
         }
-        let (mut input, mut reached) = (Input::new(&self.content), self.clock);
+        let mut input = Input::new(&self.content);
+        let mut reached = self.clock;
         while reached < clock && input.at < offset {
             reached += 1;
             match self.kind {

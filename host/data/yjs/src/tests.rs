@@ -92,7 +92,8 @@ impl Node {
     /// Asserts that a new reader gets the reference's content, in at most twice its bytes.
     #[track_caller]
     fn assert_serves(&self, reference: &Doc) {
-        let (reader, wanted) = (editor(99), state(reference).len());
+        let reader = editor(99);
+        let wanted = state(reference).len();
         let diff = self.diff(&reader);
         receive(&reader, &diff);
         assert!(content(&reader) == content(reference));
@@ -103,7 +104,8 @@ impl Node {
     #[track_caller]
     fn assert_stores(&self, reference: &Doc) {
         let sizes = self.document.segments.values().map(Segment::size);
-        let (stored, wanted) = (sizes.filter(|size| *size >= 1 << 10).sum::<usize>(), state(reference).len());
+        let stored = sizes.filter(|size| *size >= 1 << 10).sum::<usize>();
+        let wanted = state(reference).len();
         assert!(stored <= 2 * wanted, "{stored} bytes are stored instead of {wanted}");
     }
 }
@@ -130,7 +132,8 @@ fn receive(editor: &Doc, update: &[u8]) {
 }
 
 fn edit(editor: &Doc, change: impl FnOnce(&yrs::MapRef, &mut TransactionMut<'_>)) -> Vec<u8> {
-    let (root, mut txn) = (editor.get_or_insert_map("root"), editor.transact_mut());
+    let root = editor.get_or_insert_map("root");
+    let mut txn = editor.transact_mut();
     change(&root, &mut txn);
     txn.encode_update_v1()
 }
@@ -147,7 +150,8 @@ fn set_rows(editor: &Doc, rows: u32) -> Vec<u8> {
 
 #[test]
 fn a_replaced_table_leaves_only_its_ids() {
-    let (mut node, writer) = (Node::default(), editor(1 << 31));
+    let mut node = Node::default();
+    let writer = editor(1 << 31);
     for _ in 0..40 {
         node.apply(&set_rows(&writer, 100)).unwrap();
         node.assert_serves(&writer);
@@ -157,7 +161,8 @@ fn a_replaced_table_leaves_only_its_ids() {
 
 #[test]
 fn the_loser_of_concurrent_replacements_is_collected_without_a_deletion() {
-    let (mut node, writers) = (Node::default(), [editor(1), editor(2)]);
+    let mut node = Node::default();
+    let writers = [editor(1), editor(2)];
     for _ in 0..20 {
         let updates = writers.each_ref().map(|writer| set_rows(writer, 100));
         for update in &updates {
@@ -173,7 +178,8 @@ fn the_loser_of_concurrent_replacements_is_collected_without_a_deletion() {
     node.assert_serves(&writers[1]);
 
     // Each writer is new, and has not loaded the document.
-    let (mut node, reference) = (Node::default(), editor(0));
+    let mut node = Node::default();
+    let reference = editor(0);
     for round in 0..20 {
         let update = set_rows(&editor(mix(round) >> 32), 100);
         node.apply(&update).unwrap();
@@ -184,7 +190,8 @@ fn the_loser_of_concurrent_replacements_is_collected_without_a_deletion() {
 
 #[test]
 fn deleting_a_type_frees_what_was_deleted_in_it_before() {
-    let (mut node, writer) = (Node::default(), editor(1));
+    let mut node = Node::default();
+    let writer = editor(1);
     let shape =
         writer.get_or_insert_map("root").insert(&mut writer.transact_mut(), "shape", MapPrelim::default());
     let text = shape.insert(&mut writer.transact_mut(), "text", TextPrelim::new("ab".repeat(2000)));
@@ -208,7 +215,8 @@ fn deleting_a_type_frees_what_was_deleted_in_it_before() {
 
 #[test]
 fn overwritten_and_appended_values_are_joined() {
-    let (mut node, writer) = (Node::default(), editor(1 << 31));
+    let mut node = Node::default();
+    let writer = editor(1 << 31);
     let list =
         writer.get_or_insert_map("root").insert(&mut writer.transact_mut(), "list", ArrayPrelim::default());
     node.apply(&state(&writer)).unwrap();
@@ -224,7 +232,9 @@ fn overwritten_and_appended_values_are_joined() {
 
 #[test]
 fn an_editor_that_keeps_its_history_uploads_it_once() {
-    let (mut node, writer, reference) = (Node::default(), archivist(1), editor(0));
+    let mut node = Node::default();
+    let writer = archivist(1);
+    let reference = editor(0);
     (0..8).for_each(|_| receive(&reference, &set_rows(&writer, 4000)));
     let history = state(&writer);
     assert!(history.len() > 1 << 20);
@@ -235,7 +245,8 @@ fn an_editor_that_keeps_its_history_uploads_it_once() {
 
 #[test]
 fn a_stored_document_that_is_full_of_garbage_is_served_small_and_takes_edits() {
-    let (mut node, writer) = (Node::default(), editor(1));
+    let mut node = Node::default();
+    let writer = editor(1);
     // The keys of overwritten maps are what fills it.
     let replace = || {
         let entries = (0..100).map(|number| (format!("{number:01000}"), true));
@@ -293,7 +304,8 @@ fn a_reader_of_a_large_document_gets_nothing_that_was_deleted() {
 
 #[test]
 fn a_full_document_takes_a_replacement() {
-    let (mut node, writer) = (Node::default(), editor(1));
+    let mut node = Node::default();
+    let writer = editor(1);
     let set = |key: usize| {
         let image = MapPrelim::from([("image", "x".repeat(MAX_DOCUMENT / 12 - 1000))]);
         edit(&writer, |root, txn| _ = root.insert(txn, key.to_string(), image))
@@ -324,7 +336,8 @@ impl Random {
 
     /// Makes one edit in a shared type or below it. Returns false for other values.
     fn edit(&mut self, shared: Option<Out>, txn: &mut TransactionMut<'_>) -> bool {
-        let (descends, removes) = (self.below(5) > 0, self.below(4) == 0);
+        let descends = self.below(5) > 0;
+        let removes = self.below(4) == 0;
         match shared {
             Some(Out::YMap(map)) => match ["a", "b", "c"][self.below(3) as usize] {
                 key if descends && self.edit(map.get(txn, key), txn) => {}
@@ -348,7 +361,8 @@ impl Random {
 
 /// Three editors are often offline, and use three nodes that seldom hear from each other.
 fn history(seed: u64) {
-    let (mut random, reference) = (Random(seed << 32), editor(0));
+    let mut random = Random(seed << 32);
+    let reference = editor(0);
     let mut nodes = [1, 2, 3].map(|number| Node { last_write: number << 32, ..Node::default() });
     let editors = [editor(mix(seed) >> 32), editor(mix(!seed) >> 32), archivist(1 << 31)];
     let mut undo = UndoManager::new();
@@ -359,7 +373,8 @@ fn history(seed: u64) {
         node.apply(&update).unwrap();
     };
     for _ in 0..200 {
-        let (writer, at) = (&editors[random.below(3) as usize], random.below(3) as usize);
+        let writer = &editors[random.below(3) as usize];
+        let at = random.below(3) as usize;
         let [node, other] = nodes.get_disjoint_mut([at, (at + 1) % 3]).unwrap();
         receive(&reference, &edit(writer, |root, txn| _ = random.edit(Some(Out::YMap(root.clone())), txn)));
         undo.reset();
@@ -403,7 +418,8 @@ fn random_histories_converge() {
 
 #[test]
 fn json_keeps_every_digit_of_a_number_in_an_embed() {
-    let (writer, mut node) = (editor(1), Node::default());
+    let writer = editor(1);
+    let mut node = Node::default();
     let text = writer.get_or_insert_text("body");
     let numbers = Vec::from_iter((1..200).map(|n| f64::from(n) / 7.0 + 0.1));
     for number in &numbers {

@@ -25,7 +25,8 @@ pub(crate) struct Run {
 
 impl Run {
     pub fn structs(&self, client: u64) -> impl Iterator<Item = Result<Struct<'_>, Error>> {
-        let (mut input, mut clock) = (Input::new(&self.bytes), self.clock);
+        let mut input = Input::new(&self.bytes);
+        let mut clock = self.clock;
         (0..self.count).map(move |_| Struct::read(&mut input, client, clock).inspect(|item| clock = item.end))
     }
 
@@ -34,7 +35,8 @@ impl Run {
         if clock <= self.clock {
             return Ok(self.clone());
         }
-        let (mut bytes, mut count) = (Vec::new(), 0);
+        let mut bytes = Vec::new();
+        let mut count = 0;
         for item in self.structs(client) {
             let mut item = item?;
             if item.end > clock {
@@ -132,7 +134,8 @@ impl Update {
 
     /// Encodes it in the Yjs update format, version 1.
     pub fn encode(&self) -> Vec<u8> {
-        let (mut out, clients) = (Vec::with_capacity(self.size() + 8), self.clients());
+        let mut out = Vec::with_capacity(self.size() + 8);
+        let clients = self.clients();
         put_varint(&mut out, clients.len() as u64);
         for client in clients.into_iter().rev() {
             let runs = || self.runs_of(client);

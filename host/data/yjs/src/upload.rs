@@ -72,7 +72,8 @@ impl RichDocument {
     /// # Errors
     /// The document would be too large.
     pub fn unpublished(&self, pieces: &[Piece]) -> Result<Vec<Piece>, Error> {
-        let (mut needed, mut all) = (Vec::new(), Update::default());
+        let mut needed = Vec::new();
+        let mut all = Update::default();
         for piece in pieces {
             let news = self.news(&piece.segment.update)?;
             needed.extend((!news.is_empty()).then(|| piece.clone()));

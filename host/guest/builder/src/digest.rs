@@ -30,7 +30,9 @@ pub(crate) fn sha256(path: &Path) -> io::Result<String> {
         file.rewind()?;
     }
     // The key is computed again, because the file may have changed.
-    let (mut key, mut hash, mut buffer) = (blake3::Hasher::new(), Context::new(&SHA256), vec![0; 1 << 16]);
+    let mut key = blake3::Hasher::new();
+    let mut hash = Context::new(&SHA256);
+    let mut buffer = vec![0; 1 << 16];
     while let length @ 1.. = file.read(&mut buffer)? {
         key.update(&buffer[..length]);
         hash.update(&buffer[..length]);

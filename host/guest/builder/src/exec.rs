@@ -49,10 +49,13 @@ pub(crate) fn run(command: &mut Command, mut line: impl FnMut(&str)) -> Result<F
     let program = PathBuf::from(command.get_program());
     let started = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
     let mut child = started.map_err(BuildError::io("start", &program))?;
-    let (out, err) = (child.stdout.take(), child.stderr.take());
+    let out = child.stdout.take();
+    let err = child.stderr.take();
     let child = stoppable(child);
     let (sender, lines) = channel();
-    let (mut stdout, mut out_tail, mut err_tail) = (String::new(), VecDeque::new(), VecDeque::new());
+    let mut stdout = String::new();
+    let mut out_tail = VecDeque::new();
+    let mut err_tail = VecDeque::new();
     thread::scope(|s| {
         let other = sender.clone();
         s.spawn(move || out.map(|r| send_lines(r, false, &other)));

@@ -77,7 +77,8 @@ pub fn new(dir: &Path, lang: Option<&str>, kind: &str) -> Result<Made, BuildErro
     fs::create_dir_all(dir).map_err(BuildError::io("create", dir))?;
 
     let files = if kind == LOGIN { login_files() } else { files(lang, kind) };
-    let (mut written, mut kept) = (Vec::new(), Vec::new());
+    let mut written = Vec::new();
+    let mut kept = Vec::new();
     for (from, to) in files {
         let path = dir.join(&to);
         // A link to nowhere would be written through.

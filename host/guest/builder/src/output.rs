@@ -205,9 +205,11 @@ pub(crate) fn back_up(path: &Path, base: &Path) -> io::Result<Option<String>> {
     if path.symlink_metadata().is_err() {
         return Ok(None);
     }
-    let (folder, name) = (base.join(BACKUP), path.file_name().unwrap_or_default());
+    let folder = base.join(BACKUP);
+    let name = path.file_name().unwrap_or_default();
     fs::create_dir_all(&folder)?;
-    let (mut to, mut number) = (folder.join(name), 0);
+    let mut to = folder.join(name);
+    let mut number = 0;
     while to.symlink_metadata().is_ok() {
         number += 1;
         to = folder.join(format!("{}.{number}", name.display()));
@@ -281,7 +283,8 @@ mod tests {
     #[test]
     fn foreign_and_edited_files_survive() {
         let dir = tempfile::tempdir().unwrap();
-        let (root, at) = (dir.path().join("out"), |name: &str| dir.path().join(name));
+        let root = dir.path().join("out");
+        let at = |name: &str| dir.path().join(name);
         fs::write(at(".out.numax"), "mine").unwrap();
         install(&root, &["edited", "edited-and-gone", "gone/file"], "1");
         let files = [

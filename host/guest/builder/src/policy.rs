@@ -32,7 +32,8 @@ fn is_copy(file: &Path, wasm: &Path) -> bool {
 /// When the project's policy is wrong, when it has one and another was written beside the component by hand, when a file
 /// cannot be read or written, or when the component is none.
 pub fn ensure(project: &Project, wasm: &Path) -> Result<PathBuf, BuildError> {
-    let (path, own) = (path_for(wasm), own(project, wasm));
+    let path = path_for(wasm);
+    let own = own(project, wasm);
     let policy = match read_own(project, wasm)? {
         Some(text) => text,
         None => Artifact::without_policy(wasm)?.least_policy(false),

@@ -32,7 +32,8 @@ pub fn files(language: Language) -> &'static Files {
 pub fn write(project: &Project) -> Result<Vec<String>, BuildError> {
     let dir = project.dir.join(FOLDER);
     let files = files(project.language);
-    let (version, current) = (dir.join(".version"), hash(&[files]));
+    let version = dir.join(".version");
+    let current = hash(&[files]);
     if project.language == Language::JavaScript {
         link(project)?;
     }

@@ -59,7 +59,8 @@ pub(crate) fn sections(wasm: &[u8]) -> Result<Vec<(u8, &[u8])>> {
 
 /// The types of a component's items. The bodies of its functions are not looked at.
 pub(crate) fn types(component: &[u8]) -> std::result::Result<Types, BuildError> {
-    let (mut validator, mut last) = (Validator::new_with_features(WasmFeatures::all()), None);
+    let mut validator = Validator::new_with_features(WasmFeatures::all());
+    let mut last = None;
     for payload in Parser::new(0).parse_all(component) {
         if let ValidPayload::End(types) = payload.and_then(|p| validator.payload(&p)).map_err(internal)? {
             last = Some(types);
@@ -86,7 +87,8 @@ pub(crate) fn component_with_memory(wasm: &[u8], memory: &[u8]) -> Result<Vec<u8
 
 /// A core module with this in its memory, and nothing of what it had there.
 pub(crate) fn module_with_memory(module: &[u8], memory: &[u8]) -> Result<Vec<u8>> {
-    let (mut data, mut full) = (DataSection::new(), None);
+    let mut data = DataSection::new();
+    let mut full = None;
     for at in (0..=memory.len()).step_by(PAGE) {
         let page = memory.get(at..(at + PAGE).min(memory.len())).unwrap_or_default();
         if ![0; PAGE].starts_with(page) {
@@ -128,8 +130,10 @@ pub(crate) fn module_with_memory(module: &[u8], memory: &[u8]) -> Result<Vec<u8>
 
 /// A core module of functions that trap. With a `constant`, those that only return 64 bits return that.
 pub(crate) fn traps(functions: &[(&str, FuncType)], constant: Option<i64>) -> Result<Vec<u8>> {
-    let (mut types, mut numbers) = (TypeSection::new(), FunctionSection::new());
-    let (mut exports, mut code) = (ExportSection::new(), CodeSection::new());
+    let mut types = TypeSection::new();
+    let mut numbers = FunctionSection::new();
+    let mut exports = ExportSection::new();
+    let mut code = CodeSection::new();
     for (i, (name, ty)) in (0..).zip(functions) {
         types.ty().func_type(&RoundtripReencoder.func_type(ty.clone())?);
         numbers.function(i);

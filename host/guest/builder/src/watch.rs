@@ -54,7 +54,8 @@ impl Files {
     /// with how they are then.
     #[must_use]
     pub fn changed(&mut self) -> Vec<PathBuf> {
-        let (mut last, mut unsettled) = (self.clone(), 0);
+        let mut last = self.clone();
+        let mut unsettled = 0;
         loop {
             let began = Instant::now();
             let now = Self::of(self.folders.clone());
@@ -126,7 +127,8 @@ mod tests {
     #[test]
     fn a_file_that_is_written_all_the_time_holds_no_save_back() {
         let dir = tempfile::tempdir().unwrap();
-        let (mut files, notes) = (Files::of(vec![dir.path().to_owned()]), dir.path().join("notes"));
+        let mut files = Files::of(vec![dir.path().to_owned()]);
+        let notes = dir.path().join("notes");
         fs::write(dir.path().join("main"), "").unwrap();
         let watcher = std::thread::spawn(move || files.changed());
         for length in (0..).take_while(|_| !watcher.is_finished()) {

@@ -95,7 +95,8 @@ macro_rules! code {
             fn compile(engine: &Engine, wasm: &[u8]) -> Result<Self> {
                 crate::threads::limit();
                 let code = Self::from_binary(engine, &super::unwinding::interruptible(wasm)?)?;
-                let (bytes, most) = (code.bytes(), CODE + GROWTH * wasm.len());
+                let bytes = code.bytes();
+                let most = CODE + GROWTH * wasm.len();
                 if bytes > most {
                     wasmtime::bail!("its code of {} MiB exceeds the configured maximum of {} MiB", bytes >> 20, most >> 20);
                 }
@@ -193,7 +194,8 @@ impl CodeCache {
 
     /// Compiles these bytes, and keeps their code under this hash. Blocking.
     pub(crate) fn compile<C: Code>(&self, engine: &Engine, hash: &blake3::Hash, wasm: &[u8]) -> Result<C> {
-        let (new, path) = (C::compile(engine, wasm)?, self.entry(hash));
+        let new = C::compile(engine, wasm)?;
+        let path = self.entry(hash);
         // A cache that cannot be written costs time, not correctness.
         if let Err(e) = new.code().map_err(std::io::Error::other).and_then(|code| self.write(&path, &code)) {
             tracing::warn!(entry = %path.display(), error = %e, "compiled code could not be cached");
@@ -312,7 +314,8 @@ mod tests {
 
     #[test]
     fn the_second_load_comes_from_the_cache() {
-        let (dir, engine) = (tempfile::tempdir().unwrap(), engine());
+        let dir = tempfile::tempdir().unwrap();
+        let engine = engine();
         let cache = CodeCache::open(dir.path().join("code"), &engine).unwrap();
         assert!(!cache.get::<Component>(&engine, EMPTY).unwrap().1);
         assert!(cache.get::<Component>(&engine, EMPTY).unwrap().1);
@@ -320,7 +323,8 @@ mod tests {
 
     #[test]
     fn a_damaged_entry_is_compiled_again() {
-        let (dir, engine) = (tempfile::tempdir().unwrap(), engine());
+        let dir = tempfile::tempdir().unwrap();
+        let engine = engine();
         let cache = CodeCache::open(dir.path().join("code"), &engine).unwrap();
         cache.get::<Component>(&engine, EMPTY).unwrap();
         let entry = cache.entry(&blake3::hash(EMPTY));
@@ -365,7 +369,8 @@ mod tests {
 
     #[test]
     fn a_foreign_temporary_file_survives_a_write() {
-        let (dir, engine) = (tempfile::tempdir().unwrap(), engine());
+        let dir = tempfile::tempdir().unwrap();
+        let engine = engine();
         let cache = CodeCache::open(dir.path().join("code"), &engine).unwrap();
         let foreign = cache.dir.join(format!("tmp-{}-0", std::process::id()));
         std::fs::write(&foreign, "mine").unwrap();
@@ -376,11 +381,12 @@ mod tests {
     #[test]
     fn other_settings_have_other_entries() {
         let dir = tempfile::tempdir().unwrap();
-        let (a, b) = (engine(), {
+        let a = engine();
+        let b = {
             let mut c = crate::pool::base(crate::pool::Calls::Direct);
             c.epoch_interruption(false);
             Engine::new(&c).unwrap()
-        });
+        };
         let of = |e| CodeCache::open(dir.path().join("code"), e).unwrap().entry(&blake3::hash(EMPTY));
         assert_ne!(of(&a), of(&b));
         assert_eq!(of(&a), of(&a));
@@ -388,7 +394,8 @@ mod tests {
 
     #[test]
     fn a_folder_that_others_can_write_is_refused() {
-        let (dir, engine) = (tempfile::tempdir().unwrap(), engine());
+        let dir = tempfile::tempdir().unwrap();
+        let engine = engine();
         let code = dir.path().join("code");
         std::fs::create_dir(&code).unwrap();
         owner::set_mode(&code, 0o777).unwrap();

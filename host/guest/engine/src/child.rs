@@ -64,12 +64,14 @@ fn compile_input(memory: u64, cache: Option<&Path>) -> wasmtime::Result<()> {
     // First, so that the watching thread keeps its normal priority.
     stop_before_cgroup_limit();
     numax_os::process::give_way();
-    let (mut header, mut wasm) = ([0; 8], Vec::new());
+    let mut header = [0; 8];
+    let mut wasm = Vec::new();
     io::stdin().read_exact(&mut header)?;
     let header = u64::from_le_bytes(header);
     let calls = if header & CONCURRENT == 0 { Calls::Direct } else { Calls::Concurrent };
     io::stdin().take(header & !CONCURRENT).read_to_end(&mut wasm)?;
-    let (began, parent) = (Instant::now(), thread::spawn(|| io::stdin().read(&mut [0])));
+    let began = Instant::now();
+    let parent = thread::spawn(|| io::stdin().read(&mut [0]));
     let peak = Arc::new(AtomicU64::new(0));
     let seen = peak.clone();
     thread::spawn(move || {
@@ -83,7 +85,8 @@ fn compile_input(memory: u64, cache: Option<&Path>) -> wasmtime::Result<()> {
     let cache_dir = cache.map(Path::to_owned);
     let config = WasmConfig { cache_dir, max_instances: 4, ..WasmConfig::default() };
     let engine = WasmEngine::with(config, calls, None)?;
-    let (is_core, source) = (wasmparser::Parser::is_core_wasm(&wasm), &mut Source::from(wasm));
+    let is_core = wasmparser::Parser::is_core_wasm(&wasm);
+    let source = &mut Source::from(wasm);
     let bytes =
         if is_core { engine.compile_core(source)?.0.bytes() } else { engine.compile(source)?.bytes() };
     let has_it = |cache: &CodeCache| match is_core {

@@ -174,7 +174,8 @@ impl WasmEngine {
     /// The same from the cache, when it has been compiled before. Seconds long for a large module that is new, unless what is
     /// large of it is an engine that other modules have, too.
     pub(crate) fn compile(&self, source: &mut Source) -> wasmtime::Result<Compiled> {
-        let (engine, hash) = (&self.engine, source.hash);
+        let engine = &self.engine;
+        let hash = source.hash;
         if let Some((compiled, cached)) =
             self.without_compiling(source, |cache| Self::known(cache, engine, &hash))?
         {
@@ -207,7 +208,8 @@ impl WasmEngine {
 
     /// The core module in these bytes, and whether the cache had it. Blocking.
     pub fn compile_core(&self, source: &mut Source) -> wasmtime::Result<(wasmtime::Module, bool)> {
-        let (engine, hash) = (&self.engine, source.hash);
+        let engine = &self.engine;
+        let hash = source.hash;
         match (self.without_compiling(source, |cache| cache.find(engine, &hash))?, &self.cache) {
             (Some(found), _) => Ok(found),
             (None, Some(cache)) => Ok((cache.compile(engine, &hash, source.bytes()?)?, false)),
@@ -252,7 +254,8 @@ impl WasmEngine {
         hash: &blake3::Hash,
         parts: &split::Parts,
     ) -> wasmtime::Result<Compiled> {
-        let (mut engines, mut described) = (Vec::new(), 0);
+        let mut engines = Vec::new();
+        let mut described = 0;
         for (name, code) in &parts.engines {
             let (module, _): (wasmtime::Module, _) = cache.get(engine, code)?;
             described = cache::check_description(&module.code()?, described)?;

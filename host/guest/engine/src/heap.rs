@@ -53,7 +53,8 @@ unsafe impl<A: GlobalAlloc> GlobalAlloc for CountingAllocator<A> {
 pub(crate) fn bounded<T>(guests: u64, load: impl Fn() -> T) -> wasmtime::Result<T> {
     let most = (guests / PARTS).max(LEAST);
     let attempt = || {
-        let (before, loaded) = (BALANCE.get(), load());
+        let before = BALANCE.get();
+        let loaded = load();
         let kept = u64::try_from(BALANCE.get().wrapping_sub(before).cast_signed()).unwrap_or(0);
         tracing::trace!(bytes = kept, "memory kept for compiled code");
         wasmtime::ensure!(

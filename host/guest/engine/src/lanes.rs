@@ -57,7 +57,8 @@ mod tests {
 
     #[test]
     fn two_slow_modules_do_not_keep_a_third_waiting() {
-        let (mut lanes, start) = (Lanes::default(), Instant::now());
+        let mut lanes = Lanes::default();
+        let start = Instant::now();
         let [early, late, later] = [0, 1, 2].map(|times| start + times * PATIENCE);
         assert_eq!([lanes.take(false, early), lanes.take(false, early)], [Some(Lane::First), None]);
         assert_eq!(lanes.take(false, late), Some(Lane::Passing));

@@ -47,7 +47,8 @@ impl Profiles {
     /// Writes `MODULE.profile.json` for each module. Blocking.
     pub fn write(&self) {
         for (module, (profiler, samples)) in std::mem::take(&mut *self.modules.lock()) {
-            let (path, mut json) = (self.folder.join(format!("{module}.profile.json")), Vec::new());
+            let path = self.folder.join(format!("{module}.profile.json"));
+            let mut json = Vec::new();
             let written = profiler.finish(&mut json).and_then(|()| {
                 std::fs::create_dir_all(&self.folder)?;
                 Ok(std::fs::write(&path, json)?)

@@ -100,7 +100,8 @@ pub(crate) fn split(wasm: &[u8], snapshot: impl Fn(&[u8], &Image) -> Option<Imag
     };
     let memory = MemoryType { minimum: whole.least_pages(), ..ANY_MEMORY };
     let mut parts = Parts { component: Vec::new(), engines: Vec::new() };
-    let (mut out, mut modules) = (Component::new(), whole.modules.iter());
+    let mut out = Component::new();
+    let mut modules = whole.modules.iter();
     for (id, body) in &whole.sections {
         match *id {
             part::MODULE => {
@@ -127,7 +128,8 @@ pub(crate) fn split(wasm: &[u8], snapshot: impl Fn(&[u8], &Image) -> Option<Imag
                         own.then_some(memory),
                     )?;
                     let number = u32::try_from(parts.engines.len()).ok()?;
-                    let (mut types, mut imports) = (CoreTypeSection::new(), ComponentImportSection::new());
+                    let mut types = CoreTypeSection::new();
+                    let mut imports = ComponentImportSection::new();
                     types.ty().module(&ty);
                     imports.import(name.as_str(), ComponentTypeRef::Module(number));
                     out.section(&types).section(&imports);
@@ -191,8 +193,10 @@ struct Defined<'a> {
 impl<'a> Whole<'a> {
     fn read(wasm: &'a [u8]) -> Option<Self> {
         let mut validator = Validator::new_with_features(WasmFeatures::all() - WasmFeatures::MULTI_MEMORY);
-        let (mut sections, mut modules, mut types, mut depth) =
-            (Vec::new(), Vec::<Defined>::new(), None, 0u32);
+        let mut sections = Vec::new();
+        let mut modules = Vec::<Defined>::new();
+        let mut types = None;
+        let mut depth = 0u32;
         for payload in Parser::new(0).parse_all(wasm) {
             let payload = payload.ok()?;
             let section = match payload.as_section() {
@@ -291,7 +295,8 @@ const ANY_MEMORY: MemoryType =
 
 /// The code of a program: it imports the memory that it defined, and has no data. Only a guest's own code keeps its names.
 fn without_memory(program: &Defined<'_>, memory: MemoryType) -> Option<Vec<u8>> {
-    let (mut out, mut imports) = (Module::new(), Some(ImportSection::new()));
+    let mut out = Module::new();
+    let mut imports = Some(ImportSection::new());
     for (id, data) in sections(program.bytes)? {
         if [core::MEMORIES, core::DATA, core::DATA_COUNT].contains(&id)
             || id == core::CUSTOM && !program.wants_snapshot
@@ -364,7 +369,8 @@ fn module_type(
     module: ComponentCoreModuleTypeId,
     memory: Option<MemoryType>,
 ) -> Option<ModuleType> {
-    let (mut out, mut functions) = (ModuleType::new(), HashMap::new());
+    let mut out = ModuleType::new();
+    let mut functions = HashMap::new();
     let mut item = |out: &mut ModuleType, kind: &Kind| {
         Some(match kind {
             Kind::Func(id) => EntityType::Function(match functions.get(id) {
@@ -466,7 +472,8 @@ mod tests {
 
     /// A core module that exports nothing of interest, or a memory.
     fn small(data: Option<u8>) -> Module {
-        let (mut out, mut exports) = (Module::new(), ExportSection::new());
+        let mut out = Module::new();
+        let mut exports = ExportSection::new();
         if data.is_some() {
             out.section(&memory());
             exports.export("memory", ExportKind::Memory, 0);

@@ -155,7 +155,8 @@ mod tests {
                 (func (export "get") (result u32) (canon lift (core func $main "get"))))"#
         );
         let dir = tempfile::tempdir().unwrap();
-        let (cache_dir, allocation) = (Some(dir.path().join("code")), Allocation::OnDemand);
+        let cache_dir = Some(dir.path().join("code"));
+        let allocation = Allocation::OnDemand;
         let engine =
             WasmEngine::new(WasmConfig { cache_dir, allocation, deterministic, ..WasmConfig::default() })
                 .unwrap();

@@ -35,11 +35,13 @@ fn sections(mut reader: BinaryReader<'_>, depth: usize) -> Result<Vec<u8>> {
     const IMPORTS: u8 = 2;
     const CODE: u8 = 10;
     ensure!(depth < MAX_DEPTH, "it nests too many components");
-    let (mut out, mut imported) = (reader.read_bytes(8)?.to_vec(), 0);
+    let mut out = reader.read_bytes(8)?.to_vec();
+    let mut imported = 0;
     out.reserve(reader.bytes_remaining());
     let is_core = wasmparser::Parser::is_core_wasm(&out);
     while !reader.eof() {
-        let (id, mut body) = (reader.read_u8()?, reader.read_reader()?);
+        let id = reader.read_u8()?;
+        let mut body = reader.read_reader()?;
         out.push(id);
         match (is_core, id) {
             (false, MODULE | COMPONENT) => sections(body, depth + 1)?.encode(&mut out),
@@ -64,7 +66,8 @@ fn names(mut section: BinaryReader<'_>) -> Result<NameSection> {
         name.split_at(name.floor_char_boundary(MAX_NAME)).0
     }
     section.skip_string()?;
-    let (mut out, mut functions) = (NameSection::new(), NameMap::new());
+    let mut out = NameSection::new();
+    let mut functions = NameMap::new();
     for part in NameSectionReader::new(section).map_while(Result::ok) {
         match part {
             Name::Module { name, .. } => out.module(cut(name)),
@@ -79,7 +82,8 @@ fn names(mut section: BinaryReader<'_>) -> Result<NameSection> {
 }
 
 fn functions(mut section: BinaryReader<'_>, imported: u32) -> Result<Vec<u8>> {
-    let (mut out, count) = (Vec::new(), section.read_var_u32()?);
+    let mut out = Vec::new();
+    let count = section.read_var_u32()?;
     count.encode(&mut out);
     for _ in 0..count {
         function(&FunctionBody::new(section.read_reader()?), imported)?.encode(&mut out);
@@ -97,8 +101,10 @@ struct Block {
 }
 
 fn function(body: &FunctionBody<'_>, imported: u32) -> Result<Vec<u8>> {
-    let (mut out, mut rest) = (Vec::new(), body.as_bytes());
-    let (mut operators, mut blocks) = (body.get_operators_reader()?, Vec::<Block>::new());
+    let mut out = Vec::new();
+    let mut rest = body.as_bytes();
+    let mut operators = body.get_operators_reader()?;
+    let mut blocks = Vec::<Block>::new();
     // On the longest way here, the instructions from a call on; 0 if no call has come since the last look.
     let mut stretch = 0;
     while !operators.eof() {

@@ -27,8 +27,8 @@ pub(crate) struct Buffers {
 
 impl Buffers {
     pub(crate) fn new(spare: usize, bound: usize) -> Arc<Buffers> {
-        let (largest, bound) =
-            (numax_os::tcp::largest_send_buffer() >> 10, bound.clamp(LEAST_BUFFER, 1 << 30));
+        let largest = numax_os::tcp::largest_send_buffer() >> 10;
+        let bound = bound.clamp(LEAST_BUFFER, 1 << 30);
         Arc::new(Buffers { spare: Arc::new(Semaphore::new(spare >> 10)), largest, bound })
     }
 }

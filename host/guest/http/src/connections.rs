@@ -66,8 +66,10 @@ impl Connections {
 
     /// Closes the connections that have been idle longest.
     pub(crate) fn close_idle(&self) {
-        let (open, now) = (self.open.lock(), now());
-        let (mut wanted, mut idle) = (self.limit.div_ceil(CLOSE_ONE_IN), Vec::new());
+        let open = self.open.lock();
+        let now = now();
+        let mut wanted = self.limit.div_ceil(CLOSE_ONE_IN);
+        let mut idle = Vec::new();
         for connection in open.values() {
             if connection.is_closing() {
                 wanted = wanted.saturating_sub(1);
@@ -84,7 +86,8 @@ impl Connections {
     /// Cancels one request of a group whose activity passes the filter: the one stalled longest on its client, or else
     /// the oldest event stream. Returns false if there is neither.
     pub fn evict(&self, group: usize, filter: fn(Activity) -> bool) -> bool {
-        let (open, now) = (self.open.lock(), now());
+        let open = self.open.lock();
+        let now = now();
         let live = open.values().filter(|connection| !connection.is_evicted());
         let candidates = live.filter_map(|it| Some((it.evictable(group, filter, now)?, it)));
         candidates.min_by(|a, b| a.0.cmp(&b.0)).inspect(|(_, connection)| connection.evict()).is_some()

@@ -39,7 +39,8 @@ impl Endpoint {
             "https" => (true, 443),
             _ => return None,
         };
-        let (authority, host) = (url.authority()?.as_str(), url.host()?);
+        let authority = url.authority()?.as_str();
+        let host = url.host()?;
         // `Uri` itself accepts credentials before the host, and ignores an invalid port.
         let port = match authority.strip_prefix(host)? {
             "" => default_port,
@@ -82,7 +83,9 @@ async fn exchange(
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     let _connection = AbortOnDropHandle::new(tokio::spawn(connection));
     let response = sender.send_request(request).await?;
-    let (status, mut body, mut kept) = (response.status(), response.into_body(), Vec::new());
+    let status = response.status();
+    let mut body = response.into_body();
+    let mut kept = Vec::new();
     // A collector may roll the request back if its client leaves before the end of the response.
     while let Some(frame) = body.frame().await {
         kept.extend(frame?.into_data().unwrap_or_default().iter().take(MAX_BODY - kept.len()));

@@ -29,7 +29,8 @@ pub fn request(request: &Request<()>) -> bool {
     let trusted = [Ipv4Net::new_assert(Ipv4Addr::new(10, 0, 0, 0), 8).into()];
     let mut is_valid = file.is_some();
     for (ip, is_trusted) in [([10, 0, 0, 1], true), ([192, 0, 2, 1], false)] {
-        let (mut request, peer) = (request.clone(), Client { address: (ip, 1).into(), is_https: false });
+        let mut request = request.clone();
+        let peer = Client { address: (ip, 1).into(), is_https: false };
         let client = proxy::resolve(&mut request, peer, &trusted);
         assert!(is_trusted || (client.address == peer.address && !client.is_https));
         let named = Vec::from_iter(headers::list(request.headers(), "x-forwarded-for"));

@@ -40,12 +40,15 @@ pub(crate) async fn serve<H: Handler>(
     socket: &Arc<Socket>,
     peer: SocketAddr,
 ) -> hyper::Result<()> {
-    let (config, connection) = (&worker.shared.config, socket.connection());
-    let (had_body, served_in_this_poll) = (&AtomicBool::new(false), &AtomicBool::new(false));
+    let config = &worker.shared.config;
+    let connection = socket.connection();
+    let had_body = &AtomicBool::new(false);
+    let served_in_this_poll = &AtomicBool::new(false);
     let taken_over = &Mutex::new(None);
     let taken_over = move || taken_over.lock();
     let service = service_fn(move |request: Request<Incoming>| {
-        let (version, has_body) = (request.version(), !request.body().is_end_stream());
+        let version = request.version();
+        let has_body = !request.body().is_end_stream();
         socket.is_http_10.store(version == Version::HTTP_10, Relaxed);
         had_body.store(has_body, Relaxed);
         let mut exchange = connection.begin_request();
@@ -83,7 +86,8 @@ pub(crate) async fn serve<H: Handler>(
     let result = {
         let mut serving = builder.serve_connection(TokioIo::new(stream), service);
         let mut timed_out = pin!(next_request_timeout(connection, config));
-        let (mut stopped, mut is_stopping) = (pin!(socket.stop.cancelled()), false);
+        let mut stopped = pin!(socket.stop.cancelled());
+        let mut is_stopping = false;
         let result = poll_fn(|cx| {
             if !is_stopping && stopped.as_mut().poll(cx).is_ready() {
                 is_stopping = true;

@@ -69,7 +69,8 @@ impl Listener {
             None => None,
         };
         let (socket, address) = listen(address, receive_buffer).map_err(StartError::Listen)?;
-        let (connections, held) = (Connections::new(limit), HeldPool::new(files / 2, limit, memory));
+        let connections = Connections::new(limit);
+        let held = HeldPool::new(files / 2, limit, memory);
         Ok(Listener {
             port: OwnPort::new(ports::Protocol::Tcp, address),
             socket,

@@ -27,7 +27,8 @@ pub(crate) async fn serve<H: Handler>(
     socket: Arc<Socket>,
     peer: SocketAddr,
 ) {
-    let (connection, config) = (socket.connection(), &worker.shared.config);
+    let connection = socket.connection();
+    let config = &worker.shared.config;
     connection.become_idle();
     let serving = async {
         let opening =

@@ -118,7 +118,8 @@ async fn accept(listener: Listener, workers: &[Inbox]) -> io::Result<Infallible>
     let socket = TcpListener::from_std(listener.socket)?;
     // Dropped before the socket, after which another program may own the port.
     let _port = listener.port;
-    let (connections, last_warning) = (listener.shared.connections, Mutex::default());
+    let connections = listener.shared.connections;
+    let last_warning = Mutex::default();
     loop {
         let on_error = |error| {
             if log::is_due(&last_warning) {
@@ -144,14 +145,17 @@ async fn work<H: Handler>(
     mut inbox: mpsc::UnboundedReceiver<Accepted>,
     stop: CancellationToken,
 ) {
-    let (tasks, shared, maintained) = (TaskTracker::new(), &worker.shared, worker.clone());
+    let tasks = TaskTracker::new();
+    let shared = &worker.shared;
+    let maintained = worker.clone();
     tokio::spawn(async move { maintained.handler.maintain().await });
     while let Some(Accepted { stream, peer, slot, load }) = inbox.recv().await {
         let Ok(stream) = TcpStream::from_std(stream) else { continue };
         let registration = shared.connections.register(Connection::default());
         // A child token, because every poll locks the token.
         let socket = Socket::new(stream, slot, registration, Growth::of(&shared.buffers), stop.child_token());
-        let (worker, budgets) = (worker.clone(), budgets.clone());
+        let worker = worker.clone();
+        let budgets = budgets.clone();
         tasks.spawn(async move {
             protocol::serve(worker, budgets, socket, peer).await;
             drop(load);

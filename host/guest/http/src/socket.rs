@@ -108,7 +108,8 @@ impl Socket {
 
     /// Ends the output and waits until the client has received it, or is `timeout` behind the minimum rate.
     pub(crate) async fn deliver(&self, timeout: Duration) {
-        let (mut left, mut behind) = (self.shut_down(), Duration::ZERO);
+        let mut left = self.shut_down();
+        let mut behind = Duration::ZERO;
         let mut pause = Duration::from_millis(2);
         while left > 0 && behind <= timeout {
             let start = now();

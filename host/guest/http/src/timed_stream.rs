@@ -70,7 +70,8 @@ impl<S> TimedStream<S> {
 
 impl<S: AsyncRead + Unpin> AsyncRead for TimedStream<S> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<Result<()>> {
-        let (this, before) = (self.get_mut(), buf.filled().len());
+        let this = self.get_mut();
+        let before = buf.filled().len();
         ready!(Pin::new(&mut this.stream).poll_read(cx, buf))?;
         let connection = this.socket.connection();
         if buf.filled().len() > before {

@@ -208,7 +208,8 @@ struct Counted {
 
 impl AsyncRead for Counted {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let (this, before) = (self.get_mut(), buf.filled().len());
+        let this = self.get_mut();
+        let before = buf.filled().len();
         if this.unparsed > this.reserved {
             this.reserved = this.unparsed.next_power_of_two();
             if !(this.reserve)(this.reserved) {

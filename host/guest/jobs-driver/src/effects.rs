@@ -59,7 +59,8 @@ pub(crate) async fn confirm(
 
 /// It does not wait for a peer that dies meanwhile.
 pub(crate) async fn catch_up_with_peers(shared: Arc<Shared>, host: Arc<dyn Host>) -> Event {
-    let (shared, host) = (&shared, &host);
+    let shared = &shared;
+    let host = &host;
     let each = shared.announcements().into_keys().map(|peer| async move {
         while shared.announcements().contains_key(&peer) && !host.catch_up_with(peer).await {
             sleep(PEER_RETRY).await;
@@ -75,7 +76,8 @@ pub(crate) async fn catch_up_with_peers(shared: Arc<Shared>, host: Arc<dyn Host>
 
 /// Waits until everything that readers see now is durable.
 async fn is_durable(replica: &Replica) -> bool {
-    let (position, mut durable) = (replica.reader().moment().position, replica.durable());
+    let position = replica.reader().moment().position;
+    let mut durable = replica.durable();
     let durable = durable.wait_for(|durable| durable.position >= position || durable.failed.is_some()).await;
     durable.is_ok_and(|durable| durable.failed.is_none())
 }

@@ -58,7 +58,8 @@ pub(crate) fn start(shared: &Arc<Shared>) {
     let Some(host) = shared.host.get() else { return };
     let Some(replica) = host.replica() else { return };
     shared.active.get_or_init(|| {
-        let (started, facts) = (Instant::now(), shared.facts(&**host, &replica));
+        let started = Instant::now();
+        let facts = shared.facts(&**host, &replica);
         let task = Task {
             shared: shared.clone(),
             host: host.clone(),
@@ -189,7 +190,8 @@ impl Task {
         if self.events.is_empty() {
             return;
         }
-        let (now, mut scheduler) = (self.now(), scheduler.lock());
+        let now = self.now();
+        let mut scheduler = scheduler.lock();
         let effects = scheduler.step_all(now, self.events.drain(..));
         // The facts' timer comes sooner than a minute anyway.
         self.wake_at = self.started + Duration::from_millis(scheduler.wake().min(now.steady_ms + 60_000));
@@ -229,7 +231,8 @@ impl Task {
             }
             Effect::Start(attempt) => self.start_attempt(attempt),
             Effect::Confirm(need, batches) => {
-                let (replica, bus) = (self.replica.clone(), self.shared.bus.clone());
+                let replica = self.replica.clone();
+                let bus = self.shared.bus.clone();
                 self.running
                     .push(effects::confirm(replica, bus, self.host.clone(), need, batches).map(Some).boxed());
             }
@@ -267,7 +270,8 @@ impl Task {
                 tracing::warn!(module, queue, %id, attempt = attempts, error, "a job failed and will not run again; see `numax jobs`");
             }
             Report::Takeover(name, home) => {
-                let (module, queue) = (&*name.module, &*name.queue);
+                let module = &*name.module;
+                let queue = &*name.queue;
                 tracing::info!(module, queue, node = %home.short(), "taking over the due jobs of a node that cannot run them");
             }
             Report::Storage(error) => {

@@ -79,7 +79,9 @@ impl InstanceMemory {
 
     /// Grows to `total` bytes. Returns false, and holds what it held, if the module has no memory for that now.
     pub fn grow_to(&mut self, total: u64) -> bool {
-        let (pools, account, more) = (&self.pools, &self.account, total.saturating_sub(self.bytes));
+        let pools = &self.pools;
+        let account = &self.account;
+        let more = total.saturating_sub(self.bytes);
         raise(&account.shared.largest_instance, total);
         if self.role == Role::Starting {
             raise(&account.initial_memory, total);
@@ -99,7 +101,8 @@ impl InstanceMemory {
 
     /// Waits until it is worth asking again for `more` bytes. Returns false if the guest has to give up.
     pub async fn wait(&self, wait: &mut MemoryWait, more: u64, holds_lock: bool) -> bool {
-        let (pools, account) = (&self.pools, &self.account);
+        let pools = &self.pools;
+        let account = &self.account;
         if self.role == Role::Starting {
             return false;
         }

@@ -109,7 +109,8 @@ mod tests {
 
     /// How much a new module gets, one unit at a time.
     fn fill(pool: &Pool) -> usize {
-        let (account, used) = (Account::new(None, Guarantee::NONE), AtomicU64::new(0));
+        let account = Account::new(None, Guarantee::NONE);
+        let used = AtomicU64::new(0);
         (0..).take_while(|_| pool.acquire(&account, &used, 1)).count()
     }
 
@@ -126,7 +127,8 @@ mod tests {
     #[test]
     fn the_last_of_many_full_modules_has_its_guarantee() {
         let guarantees = Guarantee::of_all(&[Some(5); 8]);
-        let (pool, account) = (Pool::new(1000, &guarantees), Account::new(None, guarantees[0]));
+        let pool = Pool::new(1000, &guarantees);
+        let account = Account::new(None, guarantees[0]);
         let got = [0; 8].map(AtomicU64::new).map(|used| {
             let available = pool.available(&account, 0);
             assert!(
@@ -140,8 +142,9 @@ mod tests {
     #[test]
     fn nothing_is_lost_when_threads_cross_a_guarantee() {
         let guarantees = Guarantee::of_all(&[Some(1)]);
-        let (pool, account, used) =
-            (Pool::new(1000, &guarantees), Account::new(None, guarantees[0]), AtomicU64::new(0));
+        let pool = Pool::new(1000, &guarantees);
+        let account = Account::new(None, guarantees[0]);
+        let used = AtomicU64::new(0);
         std::thread::scope(|threads| {
             for _ in 0..4 {
                 threads.spawn(|| {

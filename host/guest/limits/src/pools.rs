@@ -93,7 +93,8 @@ impl Pools {
 
     /// How many sockets and files a module gets. Each of them also takes memory.
     pub fn open_file_bounds(&self, account: &Account) -> Bounds {
-        let (files, memory) = (self.open_files.bounds(account), self.memory.bounds(account));
+        let files = self.open_files.bounds(account);
+        let memory = self.memory.bounds(account);
         Bounds {
             guaranteed: files.guaranteed.min(memory.guaranteed / FILE_BUFFERS),
             max: files.max.min(memory.max / FILE_BUFFERS),
@@ -212,7 +213,8 @@ impl Pools {
 
     /// A module's share shrinks when a neighbour grows. Its running guests may have committed already, so they still get the host reserve.
     fn overdraw(&self, account: &Account, bytes: u64) -> bool {
-        let (used, overdraft) = (account.usage().memory, &account.shared.overdraft);
+        let used = account.usage().memory;
+        let overdraft = &account.shared.overdraft;
         let acquired = overdraft.load(Relaxed).saturating_add(bytes) <= used / HOST_RESERVE
             && used + bytes <= self.memory.bounds(account).max
             && self.memory.acquire_beyond_share(account, &account.shared.memory, bytes);

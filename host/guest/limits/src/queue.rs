@@ -83,8 +83,10 @@ mod tests {
 
     #[test]
     fn an_expired_request_does_not_block_the_queue() {
-        let (queue, now) = (Queue::default(), Instant::now());
-        let (_first, second) = (queue.join(now), queue.join(now + QUEUE_TIMEOUT));
+        let queue = Queue::default();
+        let now = Instant::now();
+        let _first = queue.join(now);
+        let second = queue.join(now + QUEUE_TIMEOUT);
         assert!(!second.is_among_first(1, now) && second.is_among_first(2, now));
         assert!(second.is_among_first(1, now + POLL_INTERVAL));
         drop(second);

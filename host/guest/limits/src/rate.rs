@@ -64,7 +64,8 @@ mod tests {
 
     #[tokio::test]
     async fn calls_of_one_size_pay_one_after_the_other() {
-        let (rate, asked) = (Rate::new(1 << 20, Instant::now()), Cell::new(0));
+        let rate = Rate::new(1 << 20, Instant::now());
+        let asked = Cell::new(0);
         let price = || {
             asked.set(asked.get() + 1);
             1

@@ -74,8 +74,10 @@ async fn run(replica: &Replica, found: &Mutex<Found>) {
     while !has_claims(replica).await {
         sleep(2 * TICK).await;
     }
-    let (mut applied, mut conflicts) = (replica.applied(), Conflicts::default());
-    let (mut next_step, mut next_scan) = (Instant::now(), Instant::now());
+    let mut applied = replica.applied();
+    let mut conflicts = Conflicts::default();
+    let mut next_step = Instant::now();
+    let mut next_scan = Instant::now();
     while !replica.is_closed() {
         tokio::select! {
             biased;
@@ -94,7 +96,8 @@ async fn run(replica: &Replica, found: &Mutex<Found>) {
             conflicts.start_scan_if_needed();
         }
         if conflicts.has_work() {
-            let (mut draft, is_scanning) = (draft(replica), conflicts.is_scanning());
+            let mut draft = draft(replica);
+            let is_scanning = conflicts.is_scanning();
             let step =
                 move || (conflicts.step(&mut draft).and_then(|()| describe(&conflicts, &draft)), conflicts);
             let Ok((result, returned)) = spawn_blocking(step).await else { return };
@@ -130,7 +133,8 @@ fn describe(conflicts: &Conflicts, draft: &Draft) -> Result<Found, DraftError> {
     let mut troubles = Vec::new();
     for key in conflicts.keys().iter().take(LISTED) {
         let entries = rows::read(draft, key)?;
-        let (key, owners) = (shown(key.as_bytes()), rows::owners(&entries));
+        let key = shown(key.as_bytes());
+        let owners = rows::owners(&entries);
         let names = Vec::from_iter(owners.iter().take(LISTED).map(|owner| shown(owner.as_bytes())));
         let number = if owners.len() == 2 { "two".to_owned() } else { owners.len().to_string() };
         troubles.push(Trouble {

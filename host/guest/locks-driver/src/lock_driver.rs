@@ -94,7 +94,8 @@ impl LockDriver {
 
     /// Carries out an effect that is not the vote's. Returns the read or write that it needs, if any.
     pub(crate) fn carry_out(&mut self, effect: Effect) -> Option<BoxFuture<'static, Vec<Event>>> {
-        let (replica, shared) = (self.replica.clone(), self.shared.clone());
+        let replica = self.replica.clone();
+        let shared = self.shared.clone();
         match effect {
             Effect::Read(number, Some(key)) => {
                 return Some(

@@ -47,7 +47,8 @@ pub struct Network {
 impl Network {
     /// Creates both ends.
     pub fn pair() -> (Self, Self) {
-        let ((to_a, a), (to_b, b)) = (mpsc::channel(QUEUE), mpsc::channel(QUEUE));
+        let (to_a, a) = mpsc::channel(QUEUE);
+        let (to_b, b) = mpsc::channel(QUEUE);
         let peers = watch::Sender::new(BTreeSet::new());
         (Self { sender: to_b, receiver: a, peers: peers.clone() }, Self { sender: to_a, receiver: b, peers })
     }
@@ -84,7 +85,8 @@ impl Task {
         locks: LockDriver,
         is_deterministic: bool,
     ) -> Self {
-        let (pending_io, replies) = (FuturesUnordered::new(), BTreeMap::new());
+        let pending_io = FuturesUnordered::new();
+        let replies = BTreeMap::new();
         Self {
             protocol,
             started,
@@ -217,7 +219,8 @@ async fn applied(
         Err(RecvError::Lagged(_)) => None,
         Err(RecvError::Closed) => return None,
     };
-    let (mut batches, mut locks) = (VersionVector::new(), Vec::new());
+    let mut batches = VersionVector::new();
+    let mut locks = Vec::new();
     // A state transfer has no dot, and lost notices have none either. The whole vector stands for them.
     while let Some(Applied { dot: Some(dot), changes, .. }) = next.as_deref() {
         batches.set_max(dot.origin, dot.seq);

@@ -94,7 +94,8 @@ impl RawCursor {
     pub fn split(message: Bytes) -> Result<Vec<RawCursor>, CodecError> {
         let (count, mut list) = open_list(message)?;
         let mut next = || {
-            let (client, clock) = (list.varint("client id")?, list.varint("awareness clock")?);
+            let client = list.varint("client id")?;
+            let clock = list.varint("awareness clock")?;
             Ok(RawCursor { client, clock, text: list.bytes("awareness state", usize::MAX)? })
         };
         let cursors = (0..count).map(|_| next()).collect::<Result<_, CodecError>>()?;
@@ -167,7 +168,8 @@ pub(crate) fn encode(cursors: &[Cursor]) -> Bytes {
 
 /// Combines valid awareness messages into one.
 pub(crate) fn join(messages: &[Bytes]) -> Bytes {
-    let (mut total, mut states) = (0, Vec::new());
+    let mut total = 0;
+    let mut states = Vec::new();
     for (count, mut list) in messages.iter().filter_map(|message| open_list(message.clone()).ok()) {
         total += count;
         states.extend_from_slice(&list.take(list.remaining(), "awareness states").unwrap_or_default());
@@ -187,7 +189,8 @@ fn open_list(message: Bytes) -> Result<(usize, Reader), CodecError> {
 }
 
 fn close_list(count: usize, states: &[u8]) -> Bytes {
-    let (mut header, mut prefix) = (vec![AWARENESS], Vec::new());
+    let mut header = vec![AWARENESS];
+    let mut prefix = Vec::new();
     put_varint(&mut prefix, count as u64);
     put_varint(&mut header, (prefix.len() + states.len()) as u64);
     [&header, &prefix, states].concat().into()
@@ -195,7 +198,9 @@ fn close_list(count: usize, states: &[u8]) -> Bytes {
 
 /// The deepest nesting in valid JSON.
 fn depth(json: &str) -> usize {
-    let (mut level, mut deepest, mut is_in_string) = (0_usize, 0, false);
+    let mut level = 0_usize;
+    let mut deepest = 0;
+    let mut is_in_string = false;
     let mut bytes = json.bytes();
     while let Some(byte) = bytes.next() {
         match byte {

@@ -74,7 +74,8 @@ impl Presence {
     }
 
     fn accepts(&self, connection: u64, client: u64, version: (u64, bool), is_announced: bool) -> bool {
-        let ((clock, is_removal), entry) = (version, self.table.get(client));
+        let (clock, is_removal) = version;
+        let entry = self.table.get(client);
         if let Some(owner) = entry.and_then(|entry| entry.owned_by(connection)) {
             return version > owner.version;
         }
@@ -95,7 +96,8 @@ impl Presence {
         is_announced: bool,
         now: Instant,
     ) -> Result<(), Dropped> {
-        let (client, version) = (cursor.client, (cursor.clock, cursor.state.is_none()));
+        let client = cursor.client;
+        let version = (cursor.clock, cursor.state.is_none());
         if !self.accepts(connection, client, version, is_announced) {
             return Ok(());
         }
@@ -121,7 +123,8 @@ impl Presence {
     /// Checks the limits of a connection for one state. Returns whether the connection has other cursors.
     fn admit(&mut self, connection: u64, client: u64, bytes: usize) -> Result<bool, Dropped> {
         let mut clients = std::mem::take(&mut self.connections.entry(connection).or_default().clients);
-        let (mut others, mut total) = (0, bytes);
+        let mut others = 0;
+        let mut total = bytes;
         clients.retain(|&other| {
             let entry =
                 self.table.get(other).filter(|it| !it.is_removal && it.owned_by(connection).is_some());
@@ -236,7 +239,8 @@ impl Presence {
 
     /// Takes the next messages for the other nodes: all challenges and responses, and states up to about `bytes`.
     pub fn take_unsent(&mut self, bytes: usize) -> Vec<Bytes> {
-        let (mut messages, mut taken) = (Vec::from_iter(std::mem::take(&mut self.signals).into_values()), 0);
+        let mut messages = Vec::from_iter(std::mem::take(&mut self.signals).into_values());
+        let mut taken = 0;
         while taken < bytes
             && let Some((client, entry)) = self.table.take_unsent()
         {

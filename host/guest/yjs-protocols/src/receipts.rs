@@ -70,14 +70,18 @@ impl Receipts {
 fn first_insertion(update: &[u8]) -> Option<(u64, u64)> {
     let mut reader = Reader::borrowing(update);
     let mut next = || reader.varint("update").ok();
-    let (clients, _structs, client, clock) = (next()?, next()?, next()?, next()?);
+    let clients = next()?;
+    let _structs = next()?;
+    let client = next()?;
+    let clock = next()?;
     (clients > 0).then_some((client, clock))
 }
 
 fn clock_of(vector: &[u8], wanted: u64) -> Result<u64, CodecError> {
     let mut reader = Reader::borrowing(vector);
     for _ in 0..reader.varint("clients")? {
-        let (client, clock) = (reader.varint("client")?, reader.varint("clock")?);
+        let client = reader.varint("client")?;
+        let clock = reader.varint("clock")?;
         if client == wanted {
             return Ok(clock);
         }

@@ -90,7 +90,8 @@ impl Table {
 
     /// Returns a message with the next changes after `position`, except the connection's own, and advances `position`.
     pub(crate) fn read(&self, connection: u64, position: &mut u64) -> Option<Bytes> {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         for entry in self.changes.range(*position + 1..).filter_map(|(_, client)| self.entries.get(client)) {
             if entry.owned_by(connection).is_none() {
                 bytes += entry.message.len();

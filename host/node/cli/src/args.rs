@@ -423,7 +423,8 @@ mod tests {
 
     /// Splits at spaces outside quotes, and drops the quotes.
     fn shell_words(line: &str) -> Vec<String> {
-        let (mut words, mut quote) = (vec![String::new()], None);
+        let mut words = vec![String::new()];
+        let mut quote = None;
         for letter in line.chars() {
             match (quote, letter) {
                 (None, '\'' | '"') => quote = Some(letter),

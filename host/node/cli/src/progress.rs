@@ -89,7 +89,9 @@ pub(crate) fn note(line: &str) {
 
 /// Awaits `work`, and reports the activity after one second and then every five.
 pub(crate) async fn with_ticks<T>(activity: &str, work: impl Future<Output = T>) -> T {
-    let (began, mut work, mut pause) = (Instant::now(), std::pin::pin!(work), Duration::from_secs(1));
+    let began = Instant::now();
+    let mut work = std::pin::pin!(work);
+    let mut pause = Duration::from_secs(1);
     loop {
         match tokio::time::timeout(pause, &mut work).await {
             Ok(result) => return result,

@@ -35,7 +35,8 @@ pub fn load(inputs: &Inputs) -> Result<NodeConfig, ConfigError> {
     let name = path.display().to_string();
     let layer = toml_reader::read(&name, &text, &file::sections(), |root| file::read(root, &path))
         .map_err(ConfigError::File)?;
-    let (resolver, mut issues) = (Resolver { inputs, layer: &layer, path: &path, text: &text }, Vec::new());
+    let resolver = Resolver { inputs, layer: &layer, path: &path, text: &text };
+    let mut issues = Vec::new();
     let config = NodeConfig::resolve(|key| resolver.said(key), &mut issues)?;
     if !issues.is_empty() {
         return Err(ConfigError::File(TomlError::new(&name, &text, issues)));

@@ -26,7 +26,8 @@ impl NodeConfig {
             config.sync_interval_ms = config.sync_interval_ms.min(interval);
             config.digest_pause_ms = interval - config.sync_interval_ms;
         }
-        let (initial, max) = (millis(&self.reconnect_initial_delay), millis(&self.reconnect_max_delay));
+        let initial = millis(&self.reconnect_initial_delay);
+        let max = millis(&self.reconnect_max_delay);
         config.reconnect = initial.or(max).map(|given| {
             let max_ms = max.unwrap_or(given.max(MAX_DELAY_MS));
             ReconnectDelays { initial_ms: initial.unwrap_or(INITIAL_DELAY_MS).min(max_ms), max_ms }
@@ -67,7 +68,8 @@ mod tests {
             let limits = config(&[("--anti-entropy-interval", interval)]).cluster_limits();
             assert_eq!((limits.sync_interval_ms, limits.digest_pause_ms), expected);
         }
-        let (initial, max) = ("--reconnect-initial-delay", "--reconnect-max-delay");
+        let initial = "--reconnect-initial-delay";
+        let max = "--reconnect-max-delay";
         for (flags, expected) in [
             (&[][..], None),
             (&[(initial, "200ms"), (max, "20s")], Some((200, 20_000))),

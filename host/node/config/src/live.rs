@@ -69,10 +69,12 @@ pub fn entry_warning(in_force: &NodeConfig, name: &str) -> Option<String> {
 
 /// Puts in force what can be, and answers what to say of the other changes.
 fn take_over(in_force: &watch::Sender<NodeConfig>, new: &NodeConfig) -> Vec<String> {
-    let (old, file) = (in_force.borrow().layers.clone(), new.file.display());
+    let old = in_force.borrow().layers.clone();
+    let file = new.file.display();
     let mut warnings = Vec::new();
     for ((key, was), (_, is)) in old.iter().zip(&new.layers) {
-        let (section, name) = (key.section, key.name);
+        let section = key.section;
+        let name = key.name;
         match (was.first(), is.first()) {
             (Some(Said { source: Source::Flag(_) | Source::Variable(_), .. }), _) => {}
             // The file is read without the variables, so its silence shows as the built-in default.

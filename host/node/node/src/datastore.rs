@@ -164,9 +164,13 @@ impl Datastore {
     }
 
     async fn open_now(&self) -> Result<Open, NodeError> {
-        let (path, cluster) = (self.path.clone(), self.cluster.clone());
-        let (engine, durability, cache_rows) = (self.engine, self.durability, self.cache_rows);
-        let (op_log_budget, tls_key) = (self.op_log_budget, self.tls_key.clone());
+        let path = self.path.clone();
+        let cluster = self.cluster.clone();
+        let engine = self.engine;
+        let durability = self.durability;
+        let cache_rows = self.cache_rows;
+        let op_log_budget = self.op_log_budget;
+        let tls_key = self.tls_key.clone();
         let deterministic = self.deterministic.clone();
         let opening = numax_tasks::spawn_blocking(move || {
             let node = match &deterministic {

@@ -140,7 +140,8 @@ impl Members for ClusterMembers {
 }
 
 fn membership(inspector: &Inspector, bus: &Bus, replica: &Replica) -> Membership {
-    let (known, vector) = (inspector.known_nodes().all(), replica.vector());
+    let known = inspector.known_nodes().all();
+    let vector = replica.vector();
     // A holder has written its claim, so the writers include those that this node has never met.
     let nodes = known.keys().copied().chain(vector.iter().map(|(origin, _)| origin.node));
     let running =

@@ -90,7 +90,8 @@ async fn record_throughput(parts: Weak<Parts>) {
     loop {
         tokio::time::sleep(Duration::from_secs(SAMPLE_SECONDS)).await;
         let Some(parts) = parts.upgrade() else { return };
-        let (node, all) = (&parts.node, parts.supervisor.all());
+        let node = &parts.node;
+        let all = parts.supervisor.all();
         let totals =
             Totals::read(node.opened_replica(), all.values().filter_map(|status| status.module.clone()));
         node.throughput.record(totals, |name| all.contains_key(name));

@@ -95,7 +95,8 @@ impl Node {
         let datastore = Datastore::new(config, None);
         let snapshots = Snapshots::start(config, datastore.clone())?;
         let archiver = Archiver::start(config, datastore.clone())?;
-        let (bus, settings) = (Bus::default(), follow(config));
+        let bus = Bus::default();
+        let settings = follow(config);
         bus.copies().configure(copies);
         let throughput = Arc::<Throughput>::default();
         let claims = crate::locks::service(config, datastore.clone(), false)?;
@@ -423,8 +424,8 @@ impl Node {
     /// A function that returns the current names of all nodes. It does not keep the datastore open.
     pub(crate) fn names(&self) -> impl Fn() -> Names + Send + use<> {
         let own = self.opened_replica().map(Replica::node).unwrap_or_default();
-        let (name, bus) =
-            (self.settings.borrow().node_name.value.clone().unwrap_or_default(), self.bus.clone());
+        let name = self.settings.borrow().node_name.value.clone().unwrap_or_default();
+        let bus = self.bus.clone();
         let known = self.known_nodes().cloned();
         move || Names::new(own, &name, &bus).with_former(known.as_deref())
     }

@@ -67,7 +67,8 @@ impl Calls {
         request: Request,
         timeout: Duration,
     ) -> Result<T, String> {
-        let (id, (sender, reply)) = (rand::random(), oneshot::channel());
+        let id = rand::random();
+        let (sender, reply) = oneshot::channel();
         {
             let mut pending = self.pending.lock();
             pending.retain(|_, caller| !caller.is_closed());

@@ -73,7 +73,8 @@ impl Inspector {
 
     /// The other nodes and their addresses, without finished commands.
     pub(crate) fn awaited_nodes(&self) -> BTreeMap<NodeId, Vec<String>> {
-        let (mut nodes, known) = (self.other_nodes(), self.node.known_nodes.all());
+        let mut nodes = self.other_nodes();
+        let known = self.node.known_nodes.all();
         nodes.retain(|node, _| known.get(node).is_none_or(Entry::serves));
         nodes
     }
@@ -90,8 +91,8 @@ impl Inspector {
         }
         let heads: Vec<String> = self.calls.call(node, Request::Heads, REPORT_TIMEOUT).await?;
         let heads: Option<Vec<Dot>> = heads.iter().map(|text| parse_dot(text)).collect();
-        let (heads, reader) =
-            (heads.ok_or("it sent a batch id that is not valid")?, self.node.replica.reader());
+        let heads = heads.ok_or("it sent a batch id that is not valid")?;
+        let reader = self.node.replica.reader();
         fetched(|| heads.iter().all(|head| reader.has(*head))).await
     }
 

@@ -59,7 +59,8 @@ impl Inspector {
 
     /// Asks the peers about absent nodes without a known address, which may be commands whose end this node has missed.
     pub(crate) async fn learn_finished_commands(&self) {
-        let (mut doubtful, known) = (self.awaited_nodes(), &self.node.known_nodes);
+        let mut doubtful = self.awaited_nodes();
+        let known = &self.node.known_nodes;
         doubtful.retain(|_, addresses| addresses.is_empty());
         for peer in self.node.bus.peers().iter().filter(|peer| peer.state == PeerState::Alive) {
             doubtful.remove(&peer.id);

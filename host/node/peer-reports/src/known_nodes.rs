@@ -219,7 +219,8 @@ impl KnownNodes {
     pub async fn keep_saved(self: Arc<Self>) {
         loop {
             self.changed.notified().await;
-            let (file, stored) = (self.file.clone(), self.stored());
+            let file = self.file.clone();
+            let stored = self.stored();
             let saved = numax_tasks::spawn_blocking(move || state_file::write(&file, &stored));
             if let Ok(Err(error)) = saved.await {
                 tracing::warn!("{error}; after a restart, former members can be named only by their ids");
@@ -256,7 +257,8 @@ mod tests {
     #[test]
     fn only_a_node_without_a_listener_that_has_left_does_not_serve() {
         let folder = tempfile::tempdir().unwrap();
-        let (known, node) = (KnownNodes::load(folder.path()), NodeId([1; 32]));
+        let known = KnownNodes::load(folder.path());
+        let node = NodeId([1; 32]);
         let serves = |addresses: &[String], has_left| {
             known.note(node, "", addresses, has_left);
             state_file::write(&known.file, &known.stored()).unwrap();
@@ -295,7 +297,8 @@ mod tests {
             (None, vec![entry(2, false), listener], false),
             (None, vec![], false),
         ] {
-            let (folder, node) = (tempfile::tempdir().unwrap(), NodeId([1; 32]));
+            let folder = tempfile::tempdir().unwrap();
+            let node = NodeId([1; 32]);
             let known = KnownNodes::load(folder.path());
             known.nodes.lock().extend(own.map(|own| (node, own)));
             known.note_if_finished(node, &Vec::from_iter(&of_peers));
@@ -308,7 +311,8 @@ mod tests {
         let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
         let [source, restored] = folders.each_ref().map(|folder| KnownNodes::load(folder.path()));
         // A node records itself without addresses.
-        let (itself, command) = (NodeId([1; 32]), NodeId([2; 32]));
+        let itself = NodeId([1; 32]);
+        let command = NodeId([2; 32]);
         source.note(itself, "a", &[], false);
         source.note(command, "job", &[], true);
         restored.add_former(&source.members()).unwrap();
@@ -318,7 +322,8 @@ mod tests {
 
     #[test]
     fn finished_commands_do_not_displace_a_member() {
-        let (folder, listener) = (tempfile::tempdir().unwrap(), ["10.0.0.3:9000".to_owned()]);
+        let folder = tempfile::tempdir().unwrap();
+        let listener = ["10.0.0.3:9000".to_owned()];
         // The members are the oldest entries, and the first ones among entries of equal age.
         let id = |number: usize| format!("{number:064x}").parse::<NodeId>().unwrap();
         for (addresses_of_commands, keeps_stopped) in [(&[][..], true), (&listener, false)] {
@@ -336,7 +341,8 @@ mod tests {
     /// This text is format 1. Every later release must read it, so do not change it.
     #[test]
     fn format_1_is_read_and_the_oldest_node_makes_room() {
-        let (folder, lost) = (tempfile::tempdir().unwrap(), NodeId([0xff; 32]));
+        let folder = tempfile::tempdir().unwrap();
+        let lost = NodeId([0xff; 32]);
         let text =
             r#"{"format":1,"nodes":{"ID":{"name":"three","addresses":["10.0.0.3:9000"],"seen_ms":1}}}"#;
         std::fs::write(folder.path().join(FILE), text.replace("ID", &lost.to_string())).unwrap();

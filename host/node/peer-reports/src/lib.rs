@@ -156,7 +156,8 @@ impl Inspector {
     async fn request_reports(self: &Arc<Self>, max_age: Duration) {
         let (is_due, is_first) = {
             let polled = &mut self.state.lock().polled;
-            let (is_due, is_first) = (!is_within(*polled, REPORT_INTERVAL), !is_within(*polled, max_age));
+            let is_due = !is_within(*polled, REPORT_INTERVAL);
+            let is_first = !is_within(*polled, max_age);
             if is_due {
                 *polled = Some(Instant::now());
             }
@@ -181,7 +182,8 @@ impl Inspector {
 
     /// The report that this node gives its peers.
     pub fn own_report(&self) -> Report {
-        let (linked, meters) = (self.linked(), self.node.meters.borrow().peers.clone());
+        let linked = self.linked();
+        let meters = self.node.meters.borrow().peers.clone();
         let links = self.node.bus.peers().into_iter().filter(|peer| linked.contains(&peer.id));
         let findings = self.state.lock().findings.merged(Vec::new());
         let module_versions = self.state.lock().module_versions.clone();
@@ -318,7 +320,8 @@ impl Inspector {
     /// Returns the inspector, and the messages that it wants sent.
     pub fn new(node: Sources) -> (Arc<Self>, Outgoing) {
         let (calls, outgoing) = Calls::new();
-        let (comparing, is_retiring) = (watch::Sender::new(false), retirement::write_barrier(&node.replica));
+        let comparing = watch::Sender::new(false);
+        let is_retiring = retirement::write_barrier(&node.replica);
         let inspector =
             Self { node, calls, comparing, is_retiring, state: Mutex::default(), clocks: Mutex::default() };
         (Arc::new(inspector), outgoing)
@@ -417,7 +420,8 @@ impl Inspector {
         let mut state = self.state.lock();
         state.sessions.close(|_, _| false);
         state.reports.retain(|_, (received, _)| received.elapsed() < REPORT_TIMEOUT);
-        let (peers, began) = (state.findings.differing_peers(), Instant::now());
+        let peers = state.findings.differing_peers();
+        let began = Instant::now();
         if peers.is_empty() || state.is_rechecking || state.next_recheck.is_some_and(|next| began < next) {
             return;
         }

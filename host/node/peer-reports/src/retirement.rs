@@ -173,8 +173,8 @@ impl Inspector {
     pub(crate) async fn stores(&self, batches: &[String]) -> Result<bool, String> {
         let batches = batches.iter().map(|text| parse_dot(text).map(|Dot { origin, seq }| (origin, seq)));
         let wanted: VersionVector = batches.collect::<Option<_>>().ok_or("a batch id is not valid")?;
-        let (replica, read) =
-            (self.node.replica.clone(), Read::Stored { origins: wanted.clone(), synced: true });
+        let replica = self.node.replica.clone();
+        let read = Read::Stored { origins: wanted.clone(), synced: true };
         let told = blocking(move || replica.read(read)).await.map_err(|problem| problem.detail)?;
         // Checked after the read: a hand-over of this node that begins later includes these batches.
         if self.is_retiring() || self.node.net.is_revoked(self.node.replica.node()) {

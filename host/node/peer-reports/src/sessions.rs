@@ -22,7 +22,8 @@ pub(crate) struct Session(Arc<Mutex<Option<Snapshot>>>);
 
 impl Session {
     pub(crate) async fn run(&self, replica: &Replica, step: Step) -> Result<Value, String> {
-        let (mut slot, replica) = (self.0.clone().lock_owned().await, replica.clone());
+        let mut slot = self.0.clone().lock_owned().await;
+        let replica = replica.clone();
         let work = move || match &mut *slot {
             Some(snapshot) => snapshot.run(step),
             none if matches!(step, Step::Vector) => none.insert(Snapshot::take(replica)?).run(step),

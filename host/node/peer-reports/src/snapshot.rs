@@ -93,8 +93,10 @@ impl Snapshot {
 
     /// Fails unless the log has every such batch, because a missing one would cause a false finding.
     fn in_transit(&self, theirs: &VersionVector) -> Result<BTreeSet<u64>> {
-        let (ours, mut seen) = (self.view.vector(), theirs.clone());
-        let (mut ids, mut cursor) = (BTreeSet::new(), None);
+        let ours = self.view.vector();
+        let mut seen = theirs.clone();
+        let mut ids = BTreeSet::new();
+        let mut cursor = None;
         for _ in 0..MAX_LOG_PAGES {
             let read = Read::Log { after: theirs.clone(), cursor, max_bytes: 1 << 20 };
             let Told::Log(Some(page)) = self.replica.read(read)? else { break };
@@ -119,7 +121,8 @@ impl Snapshot {
     }
 
     fn digest(&self) -> Result<Digest> {
-        let (mut sums, mut rows) = (vec![0_u64; BUCKETS as usize], 0);
+        let mut sums = vec![0_u64; BUCKETS as usize];
+        let mut rows = 0;
         let damaged = self.scan(|id, kind, key, _, row| {
             let sum = &mut sums[(id % BUCKETS) as usize];
             *sum = sum.wrapping_add(self.hash(id, kind, key, row)?);
@@ -130,7 +133,8 @@ impl Snapshot {
     }
 
     fn hashes(&mut self, buckets: &BTreeSet<u64>) -> Result<BTreeMap<u64, u64>> {
-        let (mut hashes, mut candidates) = (BTreeMap::new(), BTreeMap::new());
+        let mut hashes = BTreeMap::new();
+        let mut candidates = BTreeMap::new();
         self.scan(|id, kind, key, sub, row| {
             if buckets.contains(&(id % BUCKETS)) {
                 hashes.insert(id, self.hash(id, kind, key, row)?);

@@ -57,8 +57,10 @@ impl Totals {
     /// Reads the meters of a replica and of modules.
     pub fn read(replica: Option<&Replica>, modules: impl Iterator<Item = Module>) -> Self {
         let of_module = |module: Module| {
-            let (counters, latency) = (module.grant().counters(), module.grant().latency().clone());
-            let (requests, errors) = (counters.answers.iter().sum(), counters.answers[4]);
+            let counters = module.grant().counters();
+            let latency = module.grant().latency().clone();
+            let requests = counters.answers.iter().sum();
+            let errors = counters.answers[4];
             (module.name().to_owned(), ModuleTotals { requests, errors, cpu: counters.cpu, latency })
         };
         let modules = modules.map(of_module).collect();
@@ -100,7 +102,8 @@ impl Throughput {
             replication: percentiles(&[(&now.replication, &before.replication)]),
             ..Sample::default()
         };
-        let (zero, mut latencies) = (ModuleTotals::default(), Vec::new());
+        let zero = ModuleTotals::default();
+        let mut latencies = Vec::new();
         rates.clear();
         for (name, now) in &now.modules {
             let before = before.modules.get(name).unwrap_or(&zero);
@@ -139,7 +142,8 @@ impl Throughput {
 
 /// The percentiles of what histograms have gained since their earlier copies.
 fn percentiles(histograms: &[(&Histogram, &Histogram)]) -> Option<Percentiles> {
-    let (mut cumulative, mut total) = (BTreeMap::<Duration, u64>::new(), 0);
+    let mut cumulative = BTreeMap::<Duration, u64>::new();
+    let mut total = 0;
     for (now, before) in histograms {
         total += now.count().saturating_sub(before.count());
         for ((bound, now), (_, before)) in now.cumulative().zip(before.cumulative()) {
@@ -147,9 +151,12 @@ fn percentiles(histograms: &[(&Histogram, &Histogram)]) -> Option<Percentiles> {
         }
     }
     let quantile = |share: f64| {
-        let (rank, mut lower, mut below) = (share * total as f64, 0.0, 0.0);
+        let rank = share * total as f64;
+        let mut lower = 0.0;
+        let mut below = 0.0;
         for (bound, count) in &cumulative {
-            let (upper, count) = (bound.as_micros() as f64, *count as f64);
+            let upper = bound.as_micros() as f64;
+            let count = *count as f64;
             if count >= rank {
                 return (lower + (upper - lower) * (rank - below) / (count - below)) as u64;
             }

@@ -11,8 +11,10 @@ use crate::{Inspector, REPORT_TIMEOUT};
 impl Inspector {
     /// Removes the chunks of all uploads that a linked peer has removed. Returns the number of uploads that had chunks here.
     pub async fn remove_deleted_chunks(&self) -> Result<usize, DraftError> {
-        let (replica, mut peers) = (&self.node.replica, self.linked());
-        let (mut count, mut rest) = (0, Some(Range::default()));
+        let replica = &self.node.replica;
+        let mut peers = self.linked();
+        let mut count = 0;
+        let mut rest = Some(Range::default());
         while let Some(range) = rest.filter(|_| !peers.is_empty()) {
             let page = StoredUpload::list(replica, range.clone()).await?;
             rest = page.next.map(|last| range.behind(&last));
@@ -41,7 +43,8 @@ impl Inspector {
 
     /// The reply to [`Request::RemovedUploads`].
     pub(crate) async fn removed_here(&self, uploads: &[Upload]) -> Result<Vec<bool>, String> {
-        let (replica, mut removed) = (&self.node.replica, Vec::new());
+        let replica = &self.node.replica;
+        let mut removed = Vec::new();
         for upload in uploads {
             let upload = upload.parse().ok_or("an upload is not valid")?;
             removed.push(upload.is_removed(replica).await.map_err(|error| error.to_string())?);

@@ -115,8 +115,8 @@ impl Yjs {
     }
 
     pub(crate) fn into_artifact(self, options: ModuleOptions) -> Result<Artifact, numax_runtime::LoadError> {
-        let (policy, options) =
-            (self.policy.clone(), ModuleOptions { name: MODULE_NAME.to_owned(), ..options });
+        let policy = self.policy.clone();
+        let options = ModuleOptions { name: MODULE_NAME.to_owned(), ..options };
         Artifact::without_guest(Arc::new(self), policy, options)
     }
 

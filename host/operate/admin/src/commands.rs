@@ -45,7 +45,8 @@ impl Running {
     where
         F: Future<Output = Result<i32, Problem>> + Send + 'static,
     {
-        let ((out, stdout), (err, stderr)) = (mpsc::channel(WAITING), mpsc::channel(WAITING));
+        let (out, stdout) = mpsc::channel(WAITING);
+        let (err, stderr) = mpsc::channel(WAITING);
         let command = Box::pin(run([out, err]));
         Self { command: Some(command), output: [stdout, stderr], ended: None }
     }
@@ -93,7 +94,8 @@ fn piece(number: u8, bytes: &[u8]) -> Frame<Bytes> {
 /// Takes the pieces out of what has come, and tells `print` of each; answers the end, if that has come.
 pub(crate) fn read(come: &mut BytesMut, print: &mut impl FnMut(u8, &[u8])) -> Option<Ended> {
     while let Some(([number, a, b, c, d], rest)) = come.split_first_chunk::<HEAD>() {
-        let (number, len) = (*number, u32::from_be_bytes([*a, *b, *c, *d]) as usize);
+        let number = *number;
+        let len = u32::from_be_bytes([*a, *b, *c, *d]) as usize;
         if rest.len() < len {
             return None;
         }

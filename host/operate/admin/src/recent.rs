@@ -37,7 +37,9 @@ mod tests {
 
     #[test]
     fn a_text_is_made_again_after_ten_times_as_long_as_it_took() {
-        let (recent, start, ms) = (Recent::default(), Instant::now(), Cell::new(0));
+        let recent = Recent::default();
+        let start = Instant::now();
+        let ms = Cell::new(0);
         let texts = [0, 29, 30].map(|at| {
             ms.set(at);
             recent.get_at(|| start + Duration::from_millis(ms.get()), || ms.replace(at + 3).to_string())

@@ -145,7 +145,8 @@ where
     let mut open = VecDeque::<(Option<IpAddr>, AbortHandle)>::new();
     loop {
         let stream = listener.next().await;
-        let (client, served) = (L::client(&stream), serve(stream));
+        let client = L::client(&stream);
+        let served = serve(stream);
         let connection = tokio::spawn(async move {
             if let Err(error) = served.await {
                 tracing::debug!(%error, "a connection ended");

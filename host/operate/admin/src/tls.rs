@@ -35,7 +35,9 @@ impl TlsFiles {
     }
 
     fn parse(&self, content: &Content) -> Result<Arc<Certificate>, String> {
-        let ([chain, secret], cert, key) = (content.as_ref()?, self.cert.display(), self.key.display());
+        let [chain, secret] = content.as_ref()?;
+        let cert = self.cert.display();
+        let key = self.key.display();
         let chain = CertificateDer::pem_slice_iter(chain).collect::<Result<Vec<_>, _>>().unwrap_or_default();
         let leaf = chain.first().cloned().ok_or_else(|| format!("{cert} holds no PEM certificate"))?;
         let secret =

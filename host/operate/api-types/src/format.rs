@@ -38,7 +38,8 @@ pub fn latency(us: u64) -> String {
 
 /// Milliseconds, in the largest unit of which there are two: `90 s` or `3 h`.
 pub fn span(ms: u64) -> String {
-    let (seconds, units) = (ms / 1000, [(86_400, "d"), (3_600, "h"), (60, "min")]);
+    let seconds = ms / 1000;
+    let units = [(86_400, "d"), (3_600, "h"), (60, "min")];
     let (unit, name) = units.into_iter().find(|(unit, _)| seconds >= 2 * unit).unwrap_or((1, "s"));
     format!("{} {name}", seconds / unit)
 }
@@ -75,7 +76,8 @@ pub fn clip(text: &str, limit: usize) -> String {
 
 /// Shortens a text to at most `limit` characters by replacing its middle with `…`. Keys often differ only at the end.
 pub fn clip_middle(text: &str, limit: usize) -> String {
-    let (length, end) = (text.chars().count(), limit.saturating_sub(1) / 2);
+    let length = text.chars().count();
+    let end = limit.saturating_sub(1) / 2;
     match length > limit {
         true => clip(text, limit - end).chars().chain(text.chars().skip(length - end)).collect(),
         false => text.to_owned(),

@@ -79,7 +79,8 @@ pub trait RuntimeIntrospection: Send + Sync + 'static {
 
     /// Like [`members`](Self::members), but with the builds that they report. Asks them as [`cluster`](Self::cluster) does.
     async fn members_with_builds(&self) -> Vec<MemberFacts> {
-        let (nodes, mut members) = (self.cluster().await.nodes, self.members());
+        let nodes = self.cluster().await.nodes;
+        let mut members = self.members();
         for member in &mut members {
             if let Some(node) = nodes.iter().find(|node| node.id == member.id) {
                 member.version.clone_from(&node.version);

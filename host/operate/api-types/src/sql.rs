@@ -69,7 +69,8 @@ pub struct RebuildFacts {
 impl RebuildFacts {
     /// Such as `comments (table 2): 1,200 rows so far`.
     pub fn progress(&self) -> String {
-        let (number, rows) = (self.tables_done + 1, counted(self.rows, "row", "rows"));
+        let number = self.tables_done + 1;
+        let rows = counted(self.rows, "row", "rows");
         format!("{} (table {number}): {rows} so far", printable(&self.table))
     }
 }

@@ -86,7 +86,8 @@ pub(crate) fn table_with_limit<const N: usize>(
 /// Settings as `numax.toml` has them, which writes such values as JSON does.
 #[must_use]
 pub fn settings(settings: &[SettingFacts]) -> String {
-    let (mut out, mut last) = (String::new(), "");
+    let mut out = String::new();
+    let mut last = "";
     for SettingFacts { section, name, value, source, hides, .. } in settings {
         if std::mem::replace(&mut last, section) != *section {
             out += &format!("[{section}]\n");

@@ -42,7 +42,8 @@ pub(crate) async fn run_once(
             .stdout(writer.try_clone()?)
             .stderr(writer),
     )?;
-    let (output, (reading, read)) = (Arc::<Mutex<VecDeque<u8>>>::default(), oneshot::channel::<()>());
+    let output = Arc::<Mutex<VecDeque<u8>>>::default();
+    let (reading, read) = oneshot::channel::<()>();
     let tail = output.clone();
     thread::Builder::new().spawn(move || {
         keep_tail(reader, &tail);

@@ -102,7 +102,8 @@ pub(crate) fn schedule(seed: u64, nodes: usize, duration: Duration, kinds: &[Fau
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let mut kinds = Vec::from_iter(FaultKind::ALL.into_iter().filter(|kind| kinds.contains(kind)));
     let end = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
-    let (mut now, mut faults) = (QUIET_START_MS.min(end / 5), Vec::new());
+    let mut now = QUIET_START_MS.min(end / 5);
+    let mut faults = Vec::new();
     while !kinds.is_empty() {
         kinds.shuffle(&mut rng);
         let draw = |&kind: &FaultKind| (kind, rng.random_range(kind.length_ms()), rng.random_range(GAP_MS));
@@ -141,7 +142,8 @@ mod tests {
         let of = |seed, kinds: &[FaultKind]| schedule(seed, 3, MINUTE, kinds);
         assert_eq!(of(1, &FaultKind::ALL), of(1, &FaultKind::ALL));
         assert_ne!(of(1, &FaultKind::ALL), of(2, &FaultKind::ALL));
-        let (cut, kill) = (FaultKind::Cut, FaultKind::Kill);
+        let cut = FaultKind::Cut;
+        let kill = FaultKind::Kill;
         assert_eq!(of(1, &[cut, kill, cut]), of(1, &[kill, cut]));
         assert!(of(1, &[cut]).iter().all(|fault| fault.kind == cut));
     }

@@ -109,13 +109,15 @@ impl Timeline<'_> {
     /// The line has a gap where samples have no value. A point between two gaps is drawn as a dot.
     fn path(&self, series: &Series, top: f64) -> String {
         let end = self.samples.last().map_or(0, |sample| sample.time_ms);
-        let (mut path, mut is_drawing) = (String::new(), false);
+        let mut path = String::new();
+        let mut is_drawing = false;
         for group in self.samples.chunks(self.samples.len().div_ceil(MAX_POINTS).max(1)) {
             let age = end.saturating_sub(group.last().map_or(end, |sample| sample.time_ms));
             let x = SIZE * (1.0 - age as f64 / (self.minutes * 60_000) as f64);
             let value = group.iter().filter_map(series.read).reduce(f64::max).filter(|_| x >= 0.0);
             if let Some(value) = value {
-                let (x, y) = (x.round() as u32, (SIZE * (1.0 - value / top)).round() as u32);
+                let x = x.round() as u32;
+                let y = (SIZE * (1.0 - value / top)).round() as u32;
                 path += &if is_drawing { format!("L{x} {y}") } else { format!("M{x} {y}h0") };
             }
             is_drawing = value.is_some();

@@ -71,7 +71,8 @@ fn place(cluster: &ClusterFacts) -> BTreeMap<&str, Placed<'_>> {
     for (index, &node) in nodes.iter().enumerate() {
         let angle = first_angle + 360.0 * index as f64 / nodes.len() as f64;
         let (sin, cos) = angle.to_radians().sin_cos();
-        let (x, y) = ((radius_x * cos).round() as i32, (radius_y * sin).round() as i32);
+        let x = (radius_x * cos).round() as i32;
+        let y = (radius_y * sin).round() as i32;
         placed.insert(node.id.as_str(), Placed { node, angle, x, y });
     }
     placed

@@ -16,7 +16,9 @@ const COMPONENT: Bytes = Bytes::from_static(b"\0asm\x0d\0\x01\0");
 #[must_use]
 pub fn artifact(input: Bytes) -> bool {
     let mut parts = input.splitn(3, |byte| *byte == 0).map(|part| input.slice_ref(part));
-    let (manifest, config, files) = (parts.next().unwrap_or_default(), parts.next(), parts.next());
+    let manifest = parts.next().unwrap_or_default();
+    let config = parts.next();
+    let files = parts.next();
     let is_listed = Contents::of(&manifest).is_ok() | index::candidates(&manifest).is_some();
     let blobs = Blobs { index: None, manifest, config, component: COMPONENT, files };
     let Ok(package) = blobs.decode() else { return false };
@@ -31,7 +33,8 @@ pub fn artifact(input: Bytes) -> bool {
 #[must_use]
 pub fn artifact_seeds() -> Vec<Bytes> {
     let files = BTreeMap::from([("a".to_owned(), "one".into()), ("b/c".to_owned(), "two".into())]);
-    let (layer, policy) = (files_layer::encode(&files), Some("version = 1".to_owned()));
+    let layer = files_layer::encode(&files);
+    let policy = Some("version = 1".to_owned());
     let package = Package { component: COMPONENT, policy, signature: Some(String::new()), files };
     let Ok(blobs) = Blobs::encode("app", &package) else { return Vec::new() };
     let platform = serde_json::json!({ "architecture": "wasm", "os": "wasip2" });

@@ -203,7 +203,9 @@ fn is_wasm(layer: &Descriptor) -> bool {
 
 /// The names that a component imports and exports. A core module has none.
 fn world(wasm: &[u8]) -> wasmparser::Result<Option<serde_json::Value>> {
-    let (mut imports, mut exports, mut depth) = (Vec::new(), Vec::new(), 0);
+    let mut imports = Vec::new();
+    let mut exports = Vec::new();
+    let mut depth = 0;
     for payload in Parser::new(0).parse_all(wasm) {
         match payload? {
             Payload::Version { .. } => depth += 1,

@@ -80,7 +80,8 @@ pub async fn pull(reference: &Reference, cache: &Path, options: Options) -> Resu
             }
         }
     };
-    let (digest, package) = (blobs.digest(), blobs.decode()?);
+    let digest = blobs.digest();
+    let package = blobs.decode()?;
     let paths = Entry::new(cache, digest).write(&blobs, &package)?;
     Ok(Pulled { pinned: reference.pinned(digest), package, paths })
 }

@@ -50,7 +50,8 @@ pub(crate) async fn download(session: &mut Session, document: Bytes) -> Result<B
         None => (None, document),
     };
     let contents = Contents::of(&manifest)?;
-    let (mut config, mut files) = (None, None);
+    let mut config = None;
+    let mut files = None;
     for (bytes, blob) in [(&mut config, contents.config), (&mut files, contents.files)] {
         if let Some(blob) = blob {
             *bytes = Some(fetch_blob(session, blob).await?);
@@ -65,7 +66,8 @@ async fn wasm_manifest(session: &mut Session, candidates: Vec<Digest>) -> Result
             format!("more than {MAX_CANDIDATES} of its manifests may be components; name one by its digest");
         return Err(Error::Malformed("index", reason));
     }
-    let (mut found, mut nested) = (Vec::new(), None);
+    let mut found = Vec::new();
+    let mut nested = None;
     for digest in candidates {
         let manifest = fetch_manifest(session, &digest.to_string()).await?;
         if index::candidates(&manifest).is_some() {

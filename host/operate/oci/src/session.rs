@@ -195,7 +195,8 @@ impl Session {
 
     fn refused_credentials(&self) -> String {
         let is_token = matches!(self.credentials, Credentials::IdentityToken(_));
-        let (kind, registry) = (if is_token { "identity token" } else { "password" }, &self.registry);
+        let kind = if is_token { "identity token" } else { "password" };
+        let registry = &self.registry;
         format!(
             "the stored {kind} is not accepted; log in again with your provider's tool, `docker login {registry}` or `oras login {registry}`"
         )

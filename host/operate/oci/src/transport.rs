@@ -133,7 +133,8 @@ impl Transport {
             head = head.header(name, HeaderValue::try_from(value).map_err(|error| invalid(&error))?);
         }
         let moved = Arc::new(AtomicUsize::new(0));
-        let (sent, body) = (Arc::clone(&moved), body.clone());
+        let sent = Arc::clone(&moved);
+        let body = body.clone();
         let pieces = (0..body.len()).step_by(PIECE).map(move |start| {
             sent.fetch_add(1, Relaxed);
             Ok::<_, Infallible>(Frame::data(body.slice(start..body.len().min(start + PIECE))))
@@ -146,8 +147,8 @@ impl Transport {
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(interrupted)?;
         let response = async {
             let (head, mut body) = sender.send_request(request).await.map_err(interrupted)?.into_parts();
-            let (limit, mut bytes) =
-                (if head.status.is_success() { *limit } else { MAX_DOCUMENT }, Vec::new());
+            let limit = if head.status.is_success() { *limit } else { MAX_DOCUMENT };
+            let mut bytes = Vec::new();
             while bytes.len() as u64 <= limit
                 && let Some(frame) = body.frame().await
             {
@@ -259,7 +260,9 @@ async fn while_moving<T, P: PartialEq>(
     progress: impl Fn() -> P,
     work: impl Future<Output = Result<T, Error>>,
 ) -> Result<T, Error> {
-    let (mut work, mut last, mut idle_samples) = (pin!(work), progress(), 0);
+    let mut work = pin!(work);
+    let mut last = progress();
+    let mut idle_samples = 0;
     while idle_samples < SAMPLES {
         if let Ok(result) = tokio::time::timeout(timeout / SAMPLES, &mut work).await {
             return result;

@@ -90,7 +90,8 @@ async fn send(session: &mut Session, digest: Digest, blob: &Bytes) -> Result<Sta
         Err(error) if is_refusal(&error) => error,
         done => return done,
     };
-    let (mut tried, mut smallest_useful) = (Vec::new(), 0);
+    let mut tried = Vec::new();
+    let mut smallest_useful = 0;
     for size in CHUNK_SIZES {
         let size = size.min(first.max_chunk).max(first.min_chunk).min(blob.len());
         if size < smallest_useful || tried.contains(&size) {
@@ -152,7 +153,8 @@ impl Upload {
         size: usize,
     ) -> Result<StatusCode, Error> {
         while self.offset < blob.len() {
-            let (start, end) = (self.offset, blob.len().min(self.offset + size));
+            let start = self.offset;
+            let end = blob.len().min(self.offset + size);
             let request = Request::new(Method::PATCH, self.url.clone()).body(BINARY, blob.slice(start..end));
             // The specification asks for status 202, but Amazon ECR responds with 201.
             let (url, response) =

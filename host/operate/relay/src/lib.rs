@@ -163,7 +163,8 @@ mod tests {
     use super::*;
 
     async fn three() -> (Relay, Vec<UdpSocket>) {
-        let (relay, mut nodes) = (Relay::start(3).await.unwrap(), Vec::new());
+        let relay = Relay::start(3).await.unwrap();
+        let mut nodes = Vec::new();
         for index in 0..3 {
             let node = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
             relay.attach(index, node.local_addr().ok());

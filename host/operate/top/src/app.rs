@@ -74,7 +74,8 @@ impl App {
         }
         // The top of a feed stays on the newest entry.
         if !(is_feed && self.selected == 0) {
-            let (old, new) = (self.data.row_ids(), data.row_ids());
+            let old = self.data.row_ids();
+            let new = data.row_ids();
             let nearest = self.selected.min(new.len().saturating_sub(1));
             self.selected = new.iter().position(|id| Some(id) == old.get(self.selected)).unwrap_or(nearest);
         }

@@ -133,7 +133,8 @@ impl Request {
 
 /// Parses `PREFIX family=NAME peer=NAME`. Each part is optional.
 fn parse_filter(text: &str) -> OperationQuery {
-    let (mut query, mut prefix) = (OperationQuery::default(), Vec::new());
+    let mut query = OperationQuery::default();
+    let mut prefix = Vec::new();
     for word in text.split_whitespace() {
         match word.split_once('=') {
             Some(("family", family)) => query.family = family.to_owned(),

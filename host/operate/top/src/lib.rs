@@ -53,7 +53,9 @@ async fn show(
     reconnect: impl AsyncFn() -> Option<Client>,
 ) -> io::Result<()> {
     let has_colour = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    let (mut app, mut events, mut actions) = (App::default(), read_events()?, FuturesUnordered::new());
+    let mut app = App::default();
+    let mut events = read_events()?;
+    let mut actions = FuturesUnordered::new();
     let fetch = async |client: Client, request: Request, delay| {
         tokio::time::sleep(delay).await;
         let result = request.fetch(&client).await;
@@ -63,7 +65,8 @@ async fn show(
     let mut fetching = pin!(fetch(client.clone(), app.request(), Duration::ZERO));
     while !app.has_quit {
         terminal.draw(|frame| screen::draw(frame, &mut app, has_colour))?;
-        let (before, mut delay) = (app.request(), None);
+        let before = app.request();
+        let mut delay = None;
         tokio::select! {
             event = events.recv() => match event.transpose()? {
                 Some(Event::Key(key)) if key.kind != KeyEventKind::Release => app.press(key),

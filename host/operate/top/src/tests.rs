@@ -16,7 +16,8 @@ fn hostile() -> String {
 
 fn receive(app: &mut App, data: Data) {
     let problems = vec![Trouble { what: hostile(), next: hostile() }];
-    let (name, summary) = ("shop".to_owned(), "in sync".to_owned());
+    let name = "shop".to_owned();
+    let summary = "in sync".to_owned();
     let safeguards =
         ["copies: 2 wanted, 3 available", "last snapshot: 4 min ago", "certificate expires in 397 days"];
     let safeguards = safeguards.map(str::to_owned).into();
@@ -163,7 +164,8 @@ fn long_keys_keep_both_ends() {
 
 #[test]
 fn a_spike_an_hour_ago_is_still_drawn() {
-    let (mut app, mut samples) = (App::default(), vec![Sample::default(); 720]);
+    let mut app = App::default();
+    let mut samples = vec![Sample::default(); 720];
     samples[1].local_ops_per_s = 1234.0;
     receive(&mut app, Data::Throughput(samples));
     let screen = lines(&mut app, 80, 24).join("\n");

@@ -33,16 +33,19 @@ pub fn run(servers: &[SocketAddr], line: &str, time: Duration) -> Result<u64> {
 
 /// Like [`run`], for any requests.
 pub fn run_each(servers: &[SocketAddr], requests: &Requests, time: Duration) -> Result<u64> {
-    let (request, end) = ((requests.next)(), Instant::now() + time);
+    let request = (requests.next)();
+    let end = Instant::now() + time;
     let request = request.lines().next().unwrap_or_default();
-    let (mut poll, mut events) = (Poll::new()?, Events::with_capacity(servers.len() * CONNECTIONS));
+    let mut poll = Poll::new()?;
+    let mut events = Events::with_capacity(servers.len() * CONNECTIONS);
     let mut connections = Vec::new();
     for (index, address) in servers.iter().flat_map(|address| [address; CONNECTIONS]).enumerate() {
         let mut connection = Connection::open(*address, &poll, Token(index))?;
         connection.stream.write_all((requests.next)().as_bytes())?;
         connections.push(connection);
     }
-    let (mut count, mut in_flight) = (0, connections.len());
+    let mut count = 0;
+    let mut in_flight = connections.len();
     while in_flight > 0 {
         match poll.poll(&mut events, Some(TIMEOUT)) {
             Err(error) if error.kind() == ErrorKind::Interrupted => continue,
@@ -132,11 +135,13 @@ mod tests {
 
     /// Starts a server with a fixed response. Returns its address and its count of requests.
     fn serve(response: &'static str) -> (SocketAddr, Arc<AtomicU64>) {
-        let (listener, requests) = (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::new(AtomicU64::new(0)));
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let requests = Arc::new(AtomicU64::new(0));
         let server = (listener.local_addr().unwrap(), requests.clone());
         std::thread::spawn(move || {
             for stream in listener.incoming().take(CONNECTIONS) {
-                let (stream, requests) = (stream.unwrap(), requests.clone());
+                let stream = stream.unwrap();
+                let requests = requests.clone();
                 std::thread::spawn(move || {
                     for _ in BufReader::new(&stream).lines().map_while(Result::ok).filter(String::is_empty) {
                         requests.fetch_add(1, Ordering::SeqCst);

@@ -44,7 +44,8 @@ impl Node {
     pub fn new(numax: &Path, home: &Path, name: &str, module: &Path) -> Result<Self> {
         let dir = home.join(name);
         std::fs::create_dir_all(&dir)?;
-        let ((http, first), (cluster, second)) = (reserve_address()?, reserve_address()?);
+        let (http, first) = reserve_address()?;
+        let (cluster, second) = reserve_address()?;
         let mut node = Self {
             name: name.into(),
             http,

@@ -109,8 +109,10 @@ fn read_kib(pid: u32, file: &str, field: &str) -> Result<u64> {
 
 /// The anonymous pages of all mappings, and the other pages of the largest mapping at each place of a file.
 fn resident_kib(smaps: &str) -> Result<u64> {
-    let (mut anonymous, mut files) = (0, HashMap::new());
-    let (mut place, mut resident) = (None, 0_u64);
+    let mut anonymous = 0;
+    let mut files = HashMap::new();
+    let mut place = None;
+    let mut resident = 0_u64;
     for line in smaps.lines() {
         match Vec::from_iter(line.split_whitespace())[..] {
             ["Rss:", kib, _] => resident = kib.parse()?,

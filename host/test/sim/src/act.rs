@@ -240,7 +240,8 @@ impl World<'_> {
             return;
         };
         let mut draft = Draft::new(life.store.core.reader(), number % 7);
-        let (seen, life) = (life.store.core.rows_vector().clone(), life.number);
+        let seen = life.store.core.rows_vector().clone();
+        let life = life.number;
         match run_turn(&mut draft, number, calls) {
             Ok(deeds) => {
                 self.stats.operations += 1 + calls.len() as u64;

@@ -66,7 +66,8 @@ impl World<'_> {
         };
         let Some(life) = self.nodes.get(node).and_then(|node| node.life.as_ref()) else { return };
         let on_peers = if self.protocol.synced_copies { Durability::Fsync } else { Durability::default() };
-        let (mut peers, mut holders) = (BTreeSet::new(), BTreeMap::from([(node, self.config.durability)]));
+        let mut peers = BTreeSet::new();
+        let mut holders = BTreeMap::from([(node, self.config.durability)]);
         for peer in life.cluster.peers() {
             let receipts = self.copies.receipts.get(&(peer.link, node));
             let Some(receipts) = receipts.filter(|it| it.stored.covers_vector(&batches)) else { continue };
@@ -92,7 +93,8 @@ impl World<'_> {
 
     /// Starts a wait on each node that has had none confirmed since the faults ended. Returns one of those nodes.
     pub(crate) fn node_without_copies(&mut self) -> Option<usize> {
-        let (count, mut waiting) = (self.plan.copies?.count, None);
+        let count = self.plan.copies?.count;
+        let mut waiting = None;
         for node in 0..self.nodes.len() {
             let life = self.nodes.get(node).and_then(|node| node.life.as_ref());
             let Some(life) = life.filter(|_| !self.copies.recovered.contains(&node)) else { continue };

@@ -94,7 +94,8 @@ impl World<'_> {
             life.store.step(self.now, Event::Done(running.job.run()));
         }
         let closed = life.store.core.close();
-        let (vector, right) = (life.store.core.rows_vector().clone(), life.store.core.last_written());
+        let vector = life.store.core.rows_vector().clone();
+        let right = life.store.core.last_written();
         if self.died(node) {
             return;
         }
@@ -176,7 +177,8 @@ impl World<'_> {
         else {
             return;
         };
-        let (copy, id) = (original.storage.copy(), original.id);
+        let copy = original.storage.copy();
+        let id = original.id;
         let memory = original.life.as_ref().and_then(|life| life.store.core.last_written());
         let Some(machine) = self.nodes.get_mut(node).filter(|machine| !machine.gone) else { return };
         if machine.life.is_some() {

@@ -110,7 +110,8 @@ mod tests {
 
     #[test]
     fn only_a_turn_that_no_member_had_may_come_back_and_repeat_a_number() {
-        let (mut increments, both) = (Increments::default(), BTreeSet::from([first_by(1), first_by(2)]));
+        let mut increments = Increments::default();
+        let both = BTreeSet::from([first_by(1), first_by(2)]);
         let snapshot = BTreeSet::from([first_by(1)]);
         assert_eq!(increments.restored(&snapshot, &snapshot), 0);
         assert!(increments.check_end(&both).is_err());

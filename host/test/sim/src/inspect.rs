@@ -47,7 +47,8 @@ impl World<'_> {
         let Some(core) = self.nodes.get(node).and_then(|node| Some(&node.life.as_ref()?.store.core)) else {
             return;
         };
-        let (vector, sick) = (core.rows_vector(), core.health() != Health::Ok);
+        let vector = core.rows_vector();
+        let sick = core.health() != Health::Ok;
         self.trace.note((self.now, "commit", node, applied.len(), applied.last().map(|last| last.dot)));
         self.stats.applied += applied.len() as u64;
         let replaced = applied.iter().any(|applied| applied.dot.is_none());
@@ -173,7 +174,8 @@ impl World<'_> {
             Err(error) => return self.oracle.violation("log", format!("node {node}: {error}")),
         };
         let Some(life) = self.nodes.get(node).and_then(|node| node.life.as_ref()) else { return };
-        let (start, vector) = (life.store.core.unlogged(), life.store.core.rows_vector().clone());
+        let start = life.store.core.unlogged();
+        let vector = life.store.core.rows_vector().clone();
         let mut logged = BTreeSet::new();
         for (dot, bytes) in &batches {
             self.oracle.payload(node, *dot, bytes, None);
@@ -246,7 +248,8 @@ impl World<'_> {
             Some(_) if node.storage.rotten => format!("node {index} has lost rows"),
             Some(life) => {
                 let all: u64 = life.store.core.rows_vector().iter().map(|(_, seq)| seq).sum();
-                let (peers, pending) = (life.cluster.peers().len(), life.store.core.pending());
+                let peers = life.cluster.peers().len();
+                let pending = life.store.core.pending();
                 let transfer = life.store.core.transfer_state().map(|state| (state.from, state.finishing));
                 format!(
                     "node {index} has {all} batches, {peers} peers, {pending} pending, transfer {transfer:?}"
@@ -301,7 +304,8 @@ fn difference(want: &Visible, have: &Visible) -> (String, Option<(Bytes, Bytes)>
         these.iter().filter(|entry| !those.contains(entry)).take(4).cloned().collect()
     };
     let (kind, key) = name;
-    let (lacking, extra) = (only(want, have), only(have, want));
+    let lacking = only(want, have);
+    let extra = only(have, want);
     let item = lacking.iter().chain(&extra).next().map(|(item, _)| (key.clone(), item.clone()));
     let differs = format!(
         "{kind}, key {key:?}: {} entries instead of {}, lacking {:?}, with {:?} too much",

@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 impl World<'_> {
     /// A reader looks at a node: sums that only grow have grown.
     pub(crate) fn look(&mut self, node: usize, number: u64) {
-        let (slower, twins) = (self.plan.slower, self.plan.twins);
+        let slower = self.plan.slower;
+        let twins = self.plan.twins;
         let at = self.soon(node, 500 * slower, 5_000 * slower);
         self.schedule.put(at, What::Look { node, life: number });
         self.inspect_log_budget(node);
@@ -66,7 +67,8 @@ impl World<'_> {
     /// What waits in memory stays within its limits.
     pub(crate) fn inspect_queues(&mut self, node: usize) {
         let Some(life) = self.nodes.get(node).and_then(|node| node.life.as_ref()) else { return };
-        let (waiting, most) = (life.store.core.pending_bytes(), self.config.pending_bytes);
+        let waiting = life.store.core.pending_bytes();
+        let most = self.config.pending_bytes;
         if waiting > most {
             let detail = format!("node {node} lets {waiting} bytes of batches wait, its limit is {most}");
             return self.oracle.violation("bounds", detail);

@@ -174,7 +174,8 @@ fn measure(arguments: &Arguments, scale: Scale) -> bool {
         "{} nodes, each writes every {} ms; bytes are per node, with headers",
         scale.nodes, scale.period_ms
     );
-    let (mut worst, mut violations) = (Figures::default(), 0);
+    let mut worst = Figures::default();
+    let mut violations = 0;
     let done = |(figures, outcome): (Figures, Outcome)| {
         println!("seed {}: {figures}", outcome.seed);
         tell(&outcome);
@@ -199,7 +200,9 @@ fn measure(arguments: &Arguments, scale: Scale) -> bool {
 
 /// Compares adaptive with fixed fanout. Fails on a violation, or unless adaptive fanout sends less in total.
 fn overload(arguments: &Arguments) -> bool {
-    let (mut fixed_bytes, mut adaptive_bytes, mut violations) = (0, 0, 0);
+    let mut fixed_bytes = 0;
+    let mut adaptive_bytes = 0;
+    let mut violations = 0;
     for (name, case) in Overload::ALL {
         let case = Overload { nodes: arguments.nodes.map_or(case.nodes, |nodes| nodes as usize), ..case };
         println!("{name}, {} nodes:", case.nodes);
@@ -225,7 +228,8 @@ fn overload(arguments: &Arguments) -> bool {
 fn vote(arguments: &Arguments) -> bool {
     let mut is_good = true;
     for (name, story) in claims::Story::ALL {
-        let (mut won, mut violations) = (0, 0);
+        let mut won = 0;
+        let mut violations = 0;
         let done = |(counts, outcome): (claims::Counts, Outcome)| {
             if arguments.verbose {
                 println!("{name}, seed {}: {counts:?}", outcome.seed);
@@ -253,7 +257,8 @@ fn vote(arguments: &Arguments) -> bool {
 /// Runs seeds.
 fn seeds(arguments: &Arguments, scenario: Scenario) -> bool {
     let nodes = arguments.nodes.and_then(|nodes| usize::try_from(nodes).ok());
-    let (first, count) = (arguments.first_seed, arguments.seeds);
+    let first = arguments.first_seed;
+    let count = arguments.seeds;
     let bug = arguments.plant.map(|planted| planted.bug);
     let seeds = Seeds { first, count, nodes, scenario, bug };
     let started = Instant::now();

@@ -190,7 +190,8 @@ impl Net {
 
     /// Whether a packet and its answer get through between two nodes now.
     pub fn answers(&mut self, now: u64, ends: Pair) -> bool {
-        let (cut, faults) = (self.is_cut(ends), self.faults.clone());
+        let cut = self.is_cut(ends);
+        let faults = self.faults.clone();
         let line = self.line(ends);
         let loss = line.loss(now, &faults);
         !cut && (0..2).all(|_| line.rng.random_range(0..1000) >= loss)

@@ -308,7 +308,8 @@ impl Node {
         let random = Mutex::new(ChaCha8Rng::seed_from_u64(self.rng.next_u64()));
         let draw = move || random.lock().next_u64();
         let config = CoreConfig { random: Random::new(draw), ..config };
-        let (disk, rows) = (Arc::new(self.storage.disk.clone()), Arc::new(self.storage.rows.clone()));
+        let disk = Arc::new(self.storage.disk.clone());
+        let rows = Arc::new(self.storage.rows.clone());
         let mut core = Core::recover(&config, &(disk as _), &(rows as _), self.wall(now))?;
         let origin = right.filter(|last| core.go_on_as(*last)).map(|last| last.origin);
         self.lives += 1;

@@ -54,7 +54,8 @@ pub struct Cost {
 
 impl fmt::Display for Cost {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (megabytes, seconds) = (self.bytes as f64 / 1e6, self.converged_ms as f64 / 1e3);
+        let megabytes = self.bytes as f64 / 1e6;
+        let seconds = self.converged_ms as f64 / 1e3;
         write!(f, "{megabytes:.0} MB, converged after {seconds:.1} s, {} children shed", self.shed)
     }
 }
@@ -123,7 +124,8 @@ impl Overload {
             item: 0,
             amount,
         });
-        let (end, gap) = (world.now + ms, (PERIOD_MS / self.nodes as u64).max(1));
+        let end = world.now + ms;
+        let gap = (PERIOD_MS / self.nodes as u64).max(1);
         while world.now < end {
             world.turn(world.turns as usize % self.nodes, &calls, false);
             world.run_until(world.now + gap);

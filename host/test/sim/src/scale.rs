@@ -71,7 +71,8 @@ impl Figures {
 
 impl std::fmt::Display for Figures {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (seconds, Self { idle, increment, claims, copies, .. }) = (self.healed_ms as f64 / 1e3, self);
+        let seconds = self.healed_ms as f64 / 1e3;
+        let Self { idle, increment, claims, copies, .. } = self;
         write!(
             f,
             "healed in {seconds:.1} s, idle {idle} B/s, an increment {increment} B, {copies:.2} copies"
@@ -125,7 +126,8 @@ impl Scale {
             World::new(&plan, CoreConfig::new(NodeId::default()), numax_cluster::Config::default());
         world.slow_jobs = false;
         world.run_until(SETTLED_MS);
-        let (before, claims) = (world.net.bytes, world.claim_bytes);
+        let before = world.net.bytes;
+        let claims = world.claim_bytes;
         world.run_until(SETTLED_MS + 120_000);
         let idle = (world.net.bytes - before) / 120 / nodes;
         let idle_but_claims = idle - (world.claim_bytes - claims) / 120 / nodes;
@@ -134,7 +136,9 @@ impl Scale {
         let mut run = Run { world, scale: self };
         // A writer's first batches find its tree.
         run.write_for(5_000 + 3 * self.period_ms);
-        let (began, bytes, stats) = (run.world.now, run.world.net.bytes, run.world.stats.clone());
+        let began = run.world.now;
+        let bytes = run.world.net.bytes;
+        let stats = run.world.stats.clone();
         run.world.claim_bytes = 0;
         let healed_ms = match self.fault {
             Fault::Rolling => (0..self.nodes).map(|node| run.restart(node)).max().unwrap_or(0),
@@ -166,7 +170,8 @@ impl Run<'_> {
     fn write_for(&mut self, ms: u64) {
         let call =
             [Call { family: Kind::Counter.config_name(), verb: "increment", key: 0, item: 0, amount: 1 }];
-        let (end, gap) = (self.world.now + ms, self.scale.period_ms / self.scale.nodes as u64);
+        let end = self.world.now + ms;
+        let gap = self.scale.period_ms / self.scale.nodes as u64;
         while self.world.now < end {
             self.world.turn(self.world.turns as usize % self.scale.nodes, &call, false);
             self.world.run_until(self.world.now + gap);
@@ -175,7 +180,8 @@ impl Run<'_> {
 
     /// Milliseconds until all nodes have what any has now, and something else holds.
     fn until_healed(&mut self, holds: impl Fn(&World<'_>) -> bool) -> u64 {
-        let (began, mut all) = (self.world.now, VersionVector::default());
+        let began = self.world.now;
+        let mut all = VersionVector::default();
         self.world.lives().for_each(|life| all.merge(life.store.core.rows_vector()));
         let have_all =
             |world: &World<'_>| world.lives().all(|life| life.store.core.rows_vector().covers_vector(&all));

@@ -252,7 +252,8 @@ impl<'a> World<'a> {
     }
 
     fn start(&mut self, node: usize) {
-        let (now, continued_twice) = (self.now, self.continued_twice);
+        let now = self.now;
+        let continued_twice = self.continued_twice;
         let Some(machine) = self.nodes.get_mut(node) else { return };
         if machine.life.is_some() || machine.gone {
             return;
@@ -279,8 +280,9 @@ impl<'a> World<'a> {
         }
         let Some(life) = &mut machine.life else { return };
         let transfer = life.store.core.transfer_state();
-        let (number, vector, told) =
-            (life.number, life.store.core.rows_vector().clone(), life.store.core.vector());
+        let number = life.number;
+        let vector = life.store.core.rows_vector().clone();
+        let told = life.store.core.vector();
         self.stats.starts += 1;
         self.trace.note((self.now, "start", node, number, vector.digest()));
         self.inspect_start(node, &vector);
@@ -371,7 +373,8 @@ impl<'a> World<'a> {
                 continue;
             };
             let Some(life) = machine.life.as_ref().map(|life| life.number) else { continue };
-            let (from, vector) = (Bytes::new(), VersionVector::default());
+            let from = Bytes::new();
+            let vector = VersionVector::default();
             let page =
                 PageRequest { from, knows: vector.clone(), needs: vector, abridged: false, max_bytes: 1 };
             // The protocol did not ask, and takes no notice of the answer.

@@ -74,7 +74,8 @@ fn add(database: &Connection, table: &Table, node: &Node) -> Result<()> {
         database.execute_batch(&format!("CREATE INDEX [{name} {number}] ON [{name}] ({})", list(index)))?;
     }
     for column in &table.each {
-        let (definitions, own_key) = (key.replace(',', " text,"), key.replace(", ", ", t."));
+        let definitions = key.replace(',', " text,");
+        let own_key = key.replace(", ", ", t.");
         database.execute_batch(&format!(
             "CREATE TABLE [{name}_{column}] ({definitions} text, value, PRIMARY KEY ({key}, value)) WITHOUT ROWID;
              INSERT OR IGNORE INTO [{name}_{column}] SELECT t.{own_key}, e.atom FROM [{name}] t, json_each(t.[{column}]) e
@@ -82,8 +83,10 @@ fn add(database: &Connection, table: &Table, node: &Node) -> Result<()> {
         ))?;
     }
     if !table.search.is_empty() {
-        let (unindexed, indexed) = (key.replace(',', " UNINDEXED,"), list(&table.search));
-        let (tokenizer, texts) = (search::TOKENIZER, table.search.join("]), _indexed(["));
+        let unindexed = key.replace(',', " UNINDEXED,");
+        let indexed = list(&table.search);
+        let tokenizer = search::TOKENIZER;
+        let texts = table.search.join("]), _indexed([");
         database.execute_batch(&format!(
             "CREATE VIRTUAL TABLE [{name}_search] USING fts5({unindexed} UNINDEXED, {indexed}, tokenize = {tokenizer});
              INSERT INTO [{name}_search] SELECT {key}, _indexed([{texts}]) FROM [{name}]"

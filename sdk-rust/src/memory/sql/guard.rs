@@ -51,7 +51,8 @@ pub(super) fn check(
     require(["select", "with", "values"].contains(&&*first_word(statement).to_lowercase()), ONLY_SELECT)?;
     let compiled = database.prepare(statement).map_err(refusal)?;
     require(compiled.readonly(), ONLY_SELECT)?;
-    let (expected, given) = (compiled.parameter_count(), parameters.len());
+    let expected = compiled.parameter_count();
+    let given = parameters.len();
     let why = format!("the query needs one parameter for each placeholder: expected {expected}, got {given}");
     require(expected == given, why)?;
 

@@ -67,7 +67,8 @@ fn run(mut database: Connection, statement: &str, parameters: &[Value]) -> Resul
     let mut statement = database.prepare(statement).map_err(refusal)?;
     let columns = Vec::from_iter(statement.column_names().map(String::from));
     let mut source = statement.query(params_from_iter(parameters.iter().map(parameter))).map_err(refusal)?;
-    let (mut rows, mut bytes) = (Vec::new(), 0);
+    let mut rows = Vec::new();
+    let mut bytes = 0;
     while let Some(row) = source.next().map_err(refusal)? {
         let cells = (0..columns.len()).map(|column| row.get_ref(column).map(value).map_err(refusal));
         let cells: Vec<Value> = cells.collect::<Result<_>>()?;

@@ -40,10 +40,12 @@ pub(super) fn indexed(text: &str) -> String {
 
 /// Separates the characters in the literals and parameters that follow `MATCH`, `x_search(` or `x_search =`.
 pub(super) fn with_search_terms(mut statement: &str, given: &[Value]) -> (String, Vec<Value>) {
-    let (mut text, mut parameters) = (String::new(), given.to_vec());
+    let mut text = String::new();
+    let mut parameters = given.to_vec();
     // The first token of each placeholder, in the order of their numbers.
     let mut placeholders = Vec::new();
-    let (mut previous, mut in_terms) = (String::new(), false);
+    let mut previous = String::new();
+    let mut in_terms = false;
     while let Some(token) = first_token(statement) {
         statement = &statement[token.len()..];
         if !token.trim().is_empty() {

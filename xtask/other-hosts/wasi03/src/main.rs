@@ -12,7 +12,8 @@ fn main() -> anyhow::Result<()> {
         let package = Package::from_file(name, None, path, graph.types_mut())?;
         anyhow::Ok(graph.register_package(package)?)
     };
-    let (middleware, service) = (add("test:middleware", middleware)?, add("test:service", service)?);
+    let middleware = add("test:middleware", middleware)?;
+    let service = add("test:service", service)?;
     plug(&mut graph, vec![service], middleware)?;
     Ok(std::fs::write(out, graph.encode(EncodeOptions::default())?)?)
 }

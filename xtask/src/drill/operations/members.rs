@@ -39,7 +39,8 @@ pub fn add(drill: &mut Drill) -> Result<()> {
 }
 
 pub fn add_named(drill: &mut Drill, name: char) -> Result<()> {
-    let (peer, node) = (drill.pick_running()?, drill.cluster.create(name)?);
+    let peer = drill.pick_running()?;
+    let node = drill.cluster.create(name)?;
     drill.cluster.launch(node)?;
     drill.write_record(peer)?;
     drill.cluster.wait_until_started(node)

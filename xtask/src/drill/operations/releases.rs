@@ -44,7 +44,9 @@ pub fn deploy(drill: &mut Drill) -> Result<()> {
 
 /// Publishes a new version through any running node, and returns what the command prints.
 pub fn publish(drill: &mut Drill) -> Result<String> {
-    let (node, writer, version) = (drill.pick_running()?, drill.pick_running()?, drill.model.next_number());
+    let node = drill.pick_running()?;
+    let writer = drill.pick_running()?;
+    let version = drill.model.next_number();
     drill.run_command(&format!("echo {version} >app.public/version"))?;
     let command = format!("numax deploy app.wasm --cluster --key release.key --watch 0 --node {node}");
     let report = drill.under_writes(writer, |drill| drill.run_command(&command))?;
@@ -71,7 +73,8 @@ pub fn rollback(drill: &mut Drill) -> Result<()> {
 
 /// Publishes an earlier release under a new number. One from before a new CA or key needs the flags that allow it.
 pub fn sign_again(drill: &mut Drill, target: &Release) -> Result<()> {
-    let (node, writer) = (drill.pick_running()?, drill.pick_running()?);
+    let node = drill.pick_running()?;
+    let writer = drill.pick_running()?;
     let mut command = format!("numax rollback app --to {} --key release.key --node {node}", target.number);
     if target.trust_changes < drill.model.trust_changes {
         command.extend(drill.model.earlier_keys.iter().map(|key| format!(" --signed-by ${key}")));

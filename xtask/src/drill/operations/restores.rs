@@ -9,7 +9,8 @@ use numax_harness::retry;
 
 /// Restores one node from a snapshot. Its peers send it the later writes.
 pub fn restore_node(drill: &mut Drill) -> Result<()> {
-    let (source, node) = (drill.pick_running()?, drill.pick_running()?);
+    let source = drill.pick_running()?;
+    let node = drill.pick_running()?;
     let snapshot = backups::snapshot_of(drill, source)?;
     let tries_latest = drill.one_in(2);
     restore_one_with(drill, node, &format!("${snapshot}"), tries_latest)

@@ -13,11 +13,12 @@ pub fn undo(drill: &mut Drill) -> Result<()> {
     let (number, outcome) = drill.write_record(writer)?;
     outcome.require("numax import")?;
     drill.settle()?;
-    let (record, name) =
-        (format!("r{number}"), drill.model.data.last_certain("name:").context("no name is claimed")?);
+    let record = format!("r{number}");
+    let name = drill.model.data.last_certain("name:").context("no name is claimed")?;
     let owner = drill.model.data.certain(&name).unwrap_or_default().to_owned();
 
-    let (node, wrong) = (drill.pick_running()?, drill.model.next_number());
+    let node = drill.pick_running()?;
+    let wrong = drill.model.next_number();
     drill.cluster.script.capture("from", "date -u +%FT%T.%3NZ")?;
     drill.run_command(&import_record(node, &record, wrong, Some(NOT_RESTORED)))?;
     drill.note_record(node, &record, wrong, Some(NOT_RESTORED), true);
@@ -26,7 +27,9 @@ pub fn undo(drill: &mut Drill) -> Result<()> {
     drill.run_command(&format!("numax claims release {name} {owner} --node {node}"))?;
     drill.model.data.record(&name, None, node, true);
 
-    let (node, writer, with_name) = (drill.pick_running()?, drill.pick_running()?, drill.one_in(2));
+    let node = drill.pick_running()?;
+    let writer = drill.pick_running()?;
+    let with_name = drill.one_in(2);
     let prefixes = format!("--prefix {record}:{}", if with_name { " --prefix name:" } else { "" });
     let command = format!("numax undo --from $from {prefixes} --yes --node {node}");
     drill.under_writes(writer, |drill| drill.run_command(&command))?;

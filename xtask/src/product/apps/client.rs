@@ -81,7 +81,8 @@ impl Client<'_> {
 
     /// Waits until what the node has logged since the request contains the pattern.
     fn observe_log(&self, request: &str, pattern: &str) -> Result<(String, Response)> {
-        let (start, pattern) = (self.node.log().len(), format!("…{pattern}…"));
+        let start = self.node.log().len();
+        let pattern = format!("…{pattern}…");
         let response = self.send(request, || Ok(()))?;
         let is_logged = || Ok(self.node.log().get(start..).is_some_and(|log| super::matches(&pattern, log)));
         let value = wait_until("it is logged", AGREE, is_logged).map_or("not logged", |()| "logged");
@@ -121,7 +122,8 @@ impl Client<'_> {
             .stdout(Stdio::piped())
             .spawn()
             .context("cannot start curl")?;
-        let (mut output, mut body) = (curl.stdout.take().context("no pipe")?, Vec::new());
+        let mut output = curl.stdout.take().context("no pipe")?;
+        let mut body = Vec::new();
         output.by_ref().take(1).read_to_end(&mut body)?;
         on_first_byte()?;
         output.read_to_end(&mut body)?;

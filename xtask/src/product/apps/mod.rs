@@ -23,7 +23,8 @@ pub fn select(filter: &str) -> Result<Vec<(String, PathBuf)>> {
     let mut apps = Vec::new();
     for entry in fs::read_dir(folder())? {
         let entry = entry?;
-        let (name, app) = (format!("apps/{}", entry.file_name().display()), entry.path());
+        let name = format!("apps/{}", entry.file_name().display());
+        let app = entry.path();
         if name.contains(filter) && ["cases.tsv", "build-error.txt"].iter().any(|it| app.join(it).is_file()) {
             apps.push((name, app));
         }
@@ -53,7 +54,8 @@ pub fn run(bench: &Bench, app: &Path, only: &str) -> Result<()> {
     let node = start(bench, app, &upstream)?;
     let client = Client { node: &node, upstream: &upstream, home: &bench.home };
     let table = upstream.substitute(&fs::read_to_string(app.join("cases.tsv"))?);
-    let (mut count, mut failures) = (0, Vec::new());
+    let mut count = 0;
+    let mut failures = Vec::new();
     for (number, line) in (1..).zip(table.lines()).filter(|(_, it)| !it.is_empty() && !it.starts_with('#')) {
         let [request, aspect, expected] = line.split('\t').collect::<Vec<_>>()[..] else {
             bail!("cases.tsv:{number}: a case has three columns, separated by tabs");

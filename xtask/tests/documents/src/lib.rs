@@ -7,7 +7,8 @@ numax::on!(http => handle);
 
 /// `/update` applies a Yjs update, and `/PART` prepends to a text. Responds with the document, which the query can name.
 fn handle(request: Request) -> Result<String> {
-    let (doc, body) = (Doc(request.uri().query().unwrap_or("paper")), request.body().bytes());
+    let doc = Doc(request.uri().query().unwrap_or("paper"));
+    let body = request.body().bytes();
     match request.uri().path().trim_start_matches('/') {
         "" => {}
         "update" => doc.apply_update(body)?,

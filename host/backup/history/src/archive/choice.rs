@@ -48,7 +48,9 @@ impl Plan {
         let nodes = Archive::nodes(location)?;
         let named = named_nodes(location, &nodes, choice.from)?;
         let is_named = |node: NodeId| named.is_empty() || named.contains(&node);
-        let (mut parts, mut notes, mut unreadable) = (Vec::new(), Vec::new(), Vec::new());
+        let mut parts = Vec::new();
+        let mut notes = Vec::new();
+        let mut unreadable = Vec::new();
         for node in nodes {
             match Archive::open(location, node) {
                 Ok(archive) => parts
@@ -73,7 +75,8 @@ impl Plan {
                 "there is no log archive in {location}; pass the --snapshots of a node that ran with `[storage] history`"
             )));
         }
-        let (location, at_ms) = (location.to_string(), choice.at_ms);
+        let location = location.to_string();
+        let at_ms = choice.at_ms;
         let mut plan = Self { location, at_ms, parts, admitted: None, notes, revocations };
         plan.rule_out(Verdict::NotNamed, |part| !is_named(part.node()));
         if named.is_empty() {
@@ -194,7 +197,8 @@ impl Plan {
     }
 
     pub(super) fn refusal(&self, reason: &str, advice: &str) -> ArchiveError {
-        let (location, listing) = (&self.location, self.listing());
+        let location = &self.location;
+        let listing = self.listing();
         ArchiveError::NoArchive(format!(
             "cannot restore from {location}: {reason}; nothing was changed. {advice}:{listing}"
         ))

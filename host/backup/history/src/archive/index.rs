@@ -113,7 +113,8 @@ impl Index {
 
     /// Reads the index in a node's folder. Returns none if there is no archive.
     pub(super) fn load(folder: &Repository, node: NodeId) -> Result<Option<Self>, ArchiveError> {
-        let (objects, path) = (folder.objects(), format!("{folder}/{FILE}"));
+        let objects = folder.objects();
+        let path = format!("{folder}/{FILE}");
         let mut text = objects.read(FILE, MAX_BYTES)?;
         if text.is_none() {
             if !objects.names()?.iter().any(|name| name.parse::<u64>().is_ok()) {

@@ -203,7 +203,8 @@ fn are_connected(parts: &[Part]) -> bool {
     };
     let mut rest = Vec::from_iter(candidates(parts).map(|(_, part)| part));
     rest.sort_by_key(|part| std::cmp::Reverse(part.period.from_ms));
-    let (mut reached, mut linked) = (Vec::from_iter(rest.pop()), Vec::new());
+    let mut reached = Vec::from_iter(rest.pop());
+    let mut linked = Vec::new();
     while let Some(part) = reached.pop() {
         reached.extend(rest.extract_if(.., |other| are_linked(part, other)));
         linked.push(part);

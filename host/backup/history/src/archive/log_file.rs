@@ -82,7 +82,8 @@ impl LogFile {
         }
         let plain = zstd::bulk::decompress(packed, u64::from(length).min(MAX_BYTES) as usize)
             .map_err(|error| damaged(&format!("it cannot be decompressed: {error}")))?;
-        let (mut reader, mut batches) = (Reader::new(plain.into()), Vec::new());
+        let mut reader = Reader::new(plain.into());
+        let mut batches = Vec::new();
         while reader.remaining() > 0 {
             batches.push(reader.bytes("batch", usize::MAX).map_err(|error| damaged(&error.to_string()))?);
         }

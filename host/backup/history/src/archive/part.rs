@@ -120,7 +120,8 @@ pub(super) struct Part {
 impl Part {
     /// The periods of an archive. A problem with its facts is added to `notes`, because the data can be restored without them.
     pub(super) fn all_of(archive: Archive, at_ms: Option<u64>, notes: &mut Vec<String>) -> Vec<Self> {
-        let (archive, mut parts) = (Arc::new(archive), Vec::<Self>::new());
+        let archive = Arc::new(archive);
+        let mut parts = Vec::<Self>::new();
         let loaded = FactsFile::load(&archive.folder);
         let current = loaded.as_ref().ok().and_then(|file| Some(&file.as_ref()?.cluster));
         let has_handed_over = matches!(&loaded, Ok(Some(file)) if file.has_handed_over);
@@ -141,7 +142,8 @@ impl Part {
             let writes = writes(run);
             let inferred = || Facts::inferred(archive.cluster(), &archive.node().to_string(), &writes);
             let facts = current.cloned().or(recorded).unwrap_or_else(inferred);
-            let (spans, base) = (run.to_vec(), base.ok().flatten().map(|base| base.manifest().clone()));
+            let spans = run.to_vec();
+            let base = base.ok().flatten().map(|base| base.manifest().clone());
             if let Some(before) = parts.last_mut() {
                 let restore =
                     restores.iter().flatten().next_back().filter(|it| !before.restores().contains(it));

@@ -112,7 +112,8 @@ impl Source for Archive {
             let spans: Arc<[Span]> = run.into();
             for (first, span) in run.iter().enumerate() {
                 let Some(snapshot) = span.snapshot.clone() else { continue };
-                let (folder, archive) = (self.folder.clone(), self.index.id);
+                let folder = self.folder.clone();
+                let archive = self.index.id;
                 bases.push(Box::new(ArchivedBase { folder, archive, snapshot, spans: spans.clone(), first }));
             }
         }
@@ -214,7 +215,8 @@ impl Base for ArchivedBase {
     ) -> Result<(), HistoryError> {
         let is_needed = |span: &&Span| span.earliest_ms.is_some_and(|earliest| earliest <= until_ms);
         let needed = || self.spans.iter().skip(self.first).filter(is_needed);
-        let (mut done, total) = (0, needed().map(|span| span.bytes).sum());
+        let mut done = 0;
+        let total = needed().map(|span| span.bytes).sum();
         let snapshot = &self.span().start;
         // The log begins slightly before the snapshot. The batches that both have are a prefix of it.
         let mut overlaps = true;

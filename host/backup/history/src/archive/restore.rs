@@ -64,7 +64,8 @@ impl Plan {
             detail: error.to_string(),
         })?;
         let Merged { rows: state, first, own } = self.merge(options.node, scratch, progress)?;
-        let (node, base) = (self.parts[first].node(), self.parts[first].base.as_ref());
+        let node = self.parts[first].node();
+        let base = self.parts[first].base.as_ref();
         let engine = options.engine.or(engine_of(datastore).map_err(SnapshotError::from)?);
         let engine = engine.or_else(|| Engine::from_name(&base?.engine)).unwrap_or_default();
         let replaced = put::<SnapshotError>(
@@ -73,7 +74,8 @@ impl Plan {
             engine,
             |_| Ok(()),
             |rows| {
-                let (mut filler, mut written) = (Filler::new(rows), 0);
+                let mut filler = Filler::new(rows);
+                let mut written = 0;
                 let shared = Vec::from_iter(Table::ALL.into_iter().filter(|table| *table != Table::Local));
                 state.verify::<SnapshotError>(&shared, |(table, key, value)| {
                     written += (key.len() + value.len()) as u64;
@@ -111,7 +113,8 @@ impl Plan {
         order.sort_by_key(|at| {
             Reverse((Some(*at) == own, self.parts[*at].line().batches, self.parts[*at].period.to_ms))
         });
-        let (mut merged, mut failures) = (None::<Merged>, Vec::new());
+        let mut merged = None::<Merged>;
+        let mut failures = Vec::new();
         for at in order {
             let has_all = |writes| merged.as_ref().is_some_and(|it| it.rows.vector().covers_vector(writes));
             if has_all(&self.parts[at].writes) {

@@ -63,7 +63,8 @@ impl Schedule {
 /// The spans that have the last copy of some writes, if `safe` are the batches that exist elsewhere. Each item is a run from its
 /// newest snapshot on. The newest run comes first.
 pub(super) fn last_copies(index: &Index, safe: VersionVector) -> Vec<&[Span]> {
-    let (mut last_copies, runs) = (LastCopies::beyond(safe), Vec::from_iter(index.runs()));
+    let mut last_copies = LastCopies::beyond(safe);
+    let runs = Vec::from_iter(index.runs());
     let needed = runs.into_iter().rev().filter(|run| last_copies.includes(&writes(run)));
     needed.filter_map(|run| run.get(run.iter().rposition(|span| span.snapshot.is_some())?..)).collect()
 }

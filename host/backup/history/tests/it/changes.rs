@@ -7,8 +7,8 @@ use super::node::{Node, START, key, moment};
 
 /// The changes of `k` as `NODE FAMILY VALUE`, oldest first.
 fn changes(node: &Node, from_ms: u64, limit: usize) -> (Vec<String>, Searched) {
-    let (filter, mut found) =
-        (ChangeFilter { key: key("k"), kinds: families().collect(), from_ms, limit }, Vec::new());
+    let filter = ChangeFilter { key: key("k"), kinds: families().collect(), from_ms, limit };
+    let mut found = Vec::new();
     let searched = node.timeline().changes(&filter, &quiet, &mut |change| {
         let value = change.value.map_or_else(|| "-".to_owned(), |value| value.shown());
         found.push(format!("{} {} {value}", change.batch.origin.node.0[0], change.kind));
@@ -18,7 +18,8 @@ fn changes(node: &Node, from_ms: u64, limit: usize) -> (Vec<String>, Searched) {
 
 #[test]
 fn changes_are_in_the_order_of_their_times_with_the_value_after_each() {
-    let (a, b) = (Node::with_clock(1), Node::with_clock(2));
+    let a = Node::with_clock(1);
+    let b = Node::with_clock(2);
     let count = |node: &Node| node.commit(|draft| draft.counter_increment(&key("k"), 1).unwrap());
     a.at(1).set("k", "one");
     a.at(2).set("k2", "another key");
@@ -36,7 +37,8 @@ fn changes_are_in_the_order_of_their_times_with_the_value_after_each() {
 
 #[test]
 fn changes_continue_after_a_gap_and_name_it() {
-    let (a, b) = (Node::new(1), Node::new(2));
+    let a = Node::new(1);
+    let b = Node::new(2);
     a.set("k", "one");
     b.pull(&a);
     b.set("k", "missed");

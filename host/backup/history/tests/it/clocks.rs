@@ -8,7 +8,8 @@ const HOUR: u64 = 3_600_000;
 
 #[test]
 fn a_batch_is_left_out_until_those_that_it_depends_on_count() {
-    let (a, ahead) = (Node::with_clock(1), Node::with_clock(2));
+    let a = Node::with_clock(1);
+    let ahead = Node::with_clock(2);
     a.at(10).set("k", "first");
     ahead.at(HOUR).set("cause", "yes");
     a.pull(&ahead);
@@ -39,7 +40,8 @@ fn writes_after_a_clock_jumped_back_keep_their_order() {
 
 #[test]
 fn a_base_that_holds_a_later_write_is_not_used() {
-    let (a, ahead) = (Node::new(1), Node::with_clock(2));
+    let a = Node::new(1);
+    let ahead = Node::with_clock(2);
     a.set("own", "write");
     ahead.at(moment() - START + HOUR).set("k", "too early");
     a.pull(&ahead);

@@ -43,8 +43,10 @@ pub struct Values {
 impl Values {
     /// Makes a random write under `name`, and returns the time of its batch.
     pub fn write(&mut self, node: &Node, name: &str, random: &mut ChaCha8Rng) -> u64 {
-        let (key, word) = (key(name), format!("w{}", random.random::<u16>()));
-        let (mut applied, began_ms) = (node.replica.applied(), now_ms());
+        let key = key(name);
+        let word = format!("w{}", random.random::<u16>());
+        let mut applied = node.replica.applied();
+        let began_ms = now_ms();
         match random.random_range(0..12) {
             0 if self.file.take().is_some() => {
                 numax_fixture::run(numax_blobs::remove_file(&node.replica, key)).unwrap();
@@ -81,7 +83,8 @@ impl Values {
         word: String,
         random: &mut ChaCha8Rng,
     ) -> Result<(), DraftError> {
-        let (entry, removes) = (format!("e{}", random.random_range(0..3)), random.random_range(0..3) == 0);
+        let entry = format!("e{}", random.random_range(0..3));
+        let removes = random.random_range(0..3) == 0;
         match (random.random_range(0..9), removes) {
             (0, _) => {
                 *self.counter.get_or_insert(0) += 3;
@@ -138,7 +141,8 @@ impl Values {
                 draft.text_replace_part(key, part, from as u32, (to - from) as u32, &word)
             }
             (7, _) => {
-                let (now_ms, ttl_ms) = (now_ms(), random.random_range(1..400));
+                let now_ms = now_ms();
+                let ttl_ms = random.random_range(1..400);
                 self.expiring = Some((word.clone(), now_ms + ttl_ms));
                 numax_expiry::set(draft, key, word.into(), ttl_ms, now_ms)
             }

@@ -50,7 +50,8 @@ fn a_read_survives_trimming_and_later_ones_start_at_the_checkpoint() {
 
 #[test]
 fn a_state_transfer_is_a_gap_that_a_snapshot_cannot_bridge() {
-    let (a, b) = (Node::new(1), Node::new(2));
+    let a = Node::new(1);
+    let b = Node::new(2);
     b.set("k", "one");
     let heard = b.replica.recorded().unwrap().clock_ms;
     a.pull(&b);
@@ -80,7 +81,8 @@ fn a_state_transfer_is_a_gap_that_a_snapshot_cannot_bridge() {
 
 #[test]
 fn a_snapshot_that_the_log_follows_reaches_back_beyond_the_checkpoint() {
-    let (a, b) = (Node::new(1), Node::new(2));
+    let a = Node::new(1);
+    let b = Node::new(2);
     a.set("k", "one");
     a.trim(|| ());
     let repository = Repository::folder(a.dir.path().join("snapshots"));
@@ -106,7 +108,8 @@ fn a_large_state_goes_to_the_scratch_directory_and_reports_progress() {
             draft.register_set(&key(&format!("k{number}")), vec![b'x'; 1 << 20].into()).unwrap()
         });
     }
-    let (timeline, reports) = (node.timeline(), AtomicU64::new(0));
+    let timeline = node.timeline();
+    let reports = AtomicU64::new(0);
     let progress = |done, total| assert!(done <= total && reports.fetch_max(done, Relaxed) <= done);
     let past = timeline.state_at(START + 22, &Scope::Prefix("k".into()), &progress).unwrap();
     assert!(reports.load(Relaxed) > 20 << 20);

@@ -142,7 +142,8 @@ impl Client {
         };
         let below = id.map_or_else(|| self.prefix.clone(), |id| self.key(id));
         let prefix = (!below.as_ref().is_empty()).then_some(&below);
-        let (archives, mut has_archives) = (self.key(ARCHIVES), false);
+        let archives = self.key(ARCHIVES);
+        let mut has_archives = false;
         let before_archives = store.list(prefix).try_take_while(|meta| {
             has_archives = id.is_none() && meta.location.prefix_matches(&archives);
             std::future::ready(Ok(!has_archives))

@@ -159,7 +159,8 @@ mod tests {
 
     #[test]
     fn a_scratch_folder_has_one_owner_and_no_other_has_the_same() {
-        let (a, b) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let a = tempfile::tempdir().unwrap();
+        let b = tempfile::tempdir().unwrap();
         let first = owner(a.path()).unwrap();
         assert_eq!((first.len(), owner(a.path()).unwrap()), (32, first.clone()));
         assert_ne!(owner(b.path()).unwrap(), first);

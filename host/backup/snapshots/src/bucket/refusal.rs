@@ -75,7 +75,8 @@ impl Refusals {
             }
             _ => {}
         }
-        let (what, server) = (format!("{what} {target}"), self.server.clone());
+        let what = format!("{what} {target}");
+        let server = self.server.clone();
         match error {
             object_store::Error::NotFound { .. } => damaged(target, MISSING),
             object_store::Error::Unauthenticated { .. } => SnapshotError::Credentials { server, detail },
@@ -146,7 +147,8 @@ mod tests {
     struct Answer(String);
 
     fn explained(body: &str, denied: bool) -> String {
-        let (path, source) = ("x".to_string(), Box::new(Answer(body.to_string())));
+        let path = "x".to_string();
+        let source = Box::new(Answer(body.to_string()));
         let error = match denied {
             true => object_store::Error::PermissionDenied { path, source },
             false => object_store::Error::Generic { store: "S3", source },

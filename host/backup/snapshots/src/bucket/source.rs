@@ -33,7 +33,8 @@ impl Source for BucketSource {
     fn read(&self, file: &str, offset: u64, buffer: &mut [u8]) -> Result<(), SnapshotError> {
         let bytes = self.client.get_range(&format!("{}/{file}", self.id), offset, buffer.len() as u64)?;
         if bytes.len() != buffer.len() {
-            let (found, want) = (bytes.len(), buffer.len());
+            let found = bytes.len();
+            let want = buffer.len();
             let detail = format!("at byte {offset}, {found} bytes remain instead of {want}");
             return Err(damaged(self.name_of(file), detail));
         }

@@ -168,7 +168,8 @@ impl<R: Read> Unpacker<R> {
         let number = |bytes: Option<&[u8]>| {
             bytes.and_then(|bytes| bytes.try_into().ok()).map_or(0, u32::from_le_bytes)
         };
-        let (version, len) = (number(numbers.get(..4)), number(numbers.get(4..)));
+        let version = number(numbers.get(..4));
+        let len = number(numbers.get(4..));
         if version != VERSION {
             return Err(SnapshotError::Newer {
                 what: name.to_string(),
@@ -194,7 +195,8 @@ impl<R: Read> Unpacker<R> {
         let facts =
             header.get("facts").map(|it| Contents::parse(it.to_string().as_bytes(), name)).transpose()?;
         let read = (head.len() + json.len() + HASH) as u64;
-        let (hash, counts) = (want, Counts::default());
+        let hash = want;
+        let counts = Counts::default();
         Ok(Self { input, name: name.to_string(), manifest, facts, hash, index: 0, read, counts })
     }
 
@@ -290,7 +292,8 @@ impl Snapshot {
         let total = manifest.row_bytes;
         let wrong = || failed("writing", file);
         let out = numax_os::owner::private_file().create_new(true).open(&temporary).map_err(wrong())?;
-        let (out, facts) = (BufWriter::with_capacity(1 << 20, out), self.contents()?);
+        let out = BufWriter::with_capacity(1 << 20, out);
+        let facts = self.contents()?;
         let mut packer = Packer::new(out, &manifest, facts.as_ref()).map_err(wrong())?;
         self.each_row(scratch, &crate::quiet, |row| {
             packer.put(&row).map_err(wrong())?;

@@ -85,7 +85,9 @@ fn damage_is_noticed_wherever_it_is() {
         let len = u32::from_le_bytes(file[at + 1..at + 5].try_into().unwrap()) as usize;
         at += 5 + HASH + len;
     }
-    let (a, b, c) = (starts[0], starts[1], starts[2]);
+    let a = starts[0];
+    let b = starts[1];
+    let c = starts[2];
     let swapped = [&file[..a], &file[b..c], &file[a..b], &file[c..]].concat();
     assert!(matches!(read(&swapped), Err(SnapshotError::Damaged { .. })));
     let without = [&file[..a], &file[b..]].concat();

@@ -147,7 +147,8 @@ fn the_oldest_of_a_node_go_and_what_others_put_there_stays() {
 fn an_object_that_is_short_changed_or_missing_is_named_and_nothing_is_restored() {
     let Some(server) = S3Server::start() else { return };
     let dir = TempDir::new().unwrap();
-    let (scratch, target) = (dir.path().join("scratch"), dir.path().join("data"));
+    let scratch = dir.path().join("scratch");
+    let target = dir.path().join("data");
     let repository = open(&server.url("damage"), &scratch);
     let data = Open::new(&target, 1);
     data.turns(0..20);
@@ -249,7 +250,8 @@ fn a_server_that_restarts_in_the_middle_of_an_upload_is_waited_for() {
     let data = Open::new(&dir.path().join("data"), 1);
     large(&data);
     let server = Mutex::new(server);
-    let (uploading, killed) = (AtomicBool::new(false), AtomicBool::new(false));
+    let uploading = AtomicBool::new(false);
+    let killed = AtomicBool::new(false);
     // The third count of bytes is that of the upload: rows are written, files are hashed, then sent.
     let begun = Mutex::new((0, 0));
     let progress = |done: u64, total: u64| {
@@ -286,7 +288,8 @@ fn a_server_that_restarts_in_the_middle_of_an_upload_is_waited_for() {
 fn an_authority_of_ones_own_vouches_for_the_server() {
     let dir = TempDir::new().unwrap();
     let signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_string()]).unwrap();
-    let (certificate, private) = (dir.path().join("cert.pem"), dir.path().join("key.pem"));
+    let certificate = dir.path().join("cert.pem");
+    let private = dir.path().join("key.pem");
     fs::write(&certificate, signed.cert.pem()).unwrap();
     fs::write(&private, signed.signing_key.serialize_pem()).unwrap();
     let Some(server) = S3Server::with(Some(&Tls { certificate: &certificate, key: &private })) else {

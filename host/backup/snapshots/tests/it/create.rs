@@ -141,7 +141,8 @@ fn a_new_snapshot_folder_is_private_and_an_existing_one_keeps_its_mode() {
 #[test]
 fn rows_of_which_one_is_lost_make_no_snapshot() {
     let dir = TempDir::new().unwrap();
-    let (data, folder) = (dir.path().join("data"), Repository::folder(dir.path().join("snapshots")));
+    let data = dir.path().join("data");
+    let folder = Repository::folder(dir.path().join("snapshots"));
     let open = Open::new(&data, 1);
     open.turns(0..5);
     create(&folder, &open);

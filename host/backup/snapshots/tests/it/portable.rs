@@ -26,7 +26,8 @@ fn an_exported_file_becomes_a_snapshot_elsewhere_in_any_engine() {
         let name = engine.unwrap_or_default().name();
         let folder = Repository::folder(dir.path().join(name));
         let imported = folder.import(&file, engine, &quiet).unwrap();
-        let (there, here) = (imported.manifest(), snapshot.manifest());
+        let there = imported.manifest();
+        let here = snapshot.manifest();
         assert_eq!((&there.id, there.rows), (&here.id, here.rows));
         assert_eq!(there.engine, name);
         assert!(matches!(folder.import(&file, engine, &quiet), Err(SnapshotError::Exists { .. })));

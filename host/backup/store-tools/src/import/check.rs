@@ -171,7 +171,8 @@ fn compare(
             elements.iter().map(|element| draft.set_contains(key, element)),
         )?,
         NewValue::List(elements) => {
-            let (size, mut previous) = (draft.list_size(key)?, None);
+            let size = draft.list_size(key)?;
+            let mut previous = None;
             let matches = elements.iter().map(|wanted| {
                 let order = Some((draft.list_position(key, &wanted.id)?, &wanted.id));
                 let is_in_order = std::mem::replace(&mut previous, order) < previous;

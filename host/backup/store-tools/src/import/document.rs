@@ -50,7 +50,8 @@ impl Document {
 
     /// Merging keeps the ids that editors know, so the content is replaced only if merging gives another result.
     pub(super) fn plan(&self, stored: &[u8]) -> Result<Plan, Error> {
-        let (given, stored) = (Update::decode(&self.update)?, Update::decode(stored)?);
+        let given = Update::decode(&self.update)?;
+        let stored = Update::decode(stored)?;
         if stored.is_empty() && self.content.is_none() {
             return Ok(Plan { replacement: None, outcome: LineOutcome::Added, warning: None });
         }

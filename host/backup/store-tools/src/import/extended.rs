@@ -109,7 +109,8 @@ pub(super) fn expiring(value: &Value, unescape: Unescape<'_>) -> Result<Entry, S
     if line.counters.len() > MAX_COUNTERS {
         return Err(format!("the key has {} counters, and the limit is {MAX_COUNTERS}", line.counters.len()));
     }
-    let (mut counters, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut counters = Vec::new();
+    let mut seen = BTreeSet::new();
     for CounterLine { window_ms, expires_ms, total } in line.counters {
         if !(1..=MAX_DURATION_MS).contains(&window_ms) || expires_ms % window_ms != 0 {
             return Err(format!(

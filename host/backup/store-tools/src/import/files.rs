@@ -88,7 +88,8 @@ pub struct OpenFiles(Arc<Mutex<BTreeMap<u32, OpenFile>>>);
 impl OpenFiles {
     /// Returns the number under which the next request finds the file.
     pub(super) fn keep(&self, file: OpenFile) -> u32 {
-        let (id, files) = (rand::random(), Arc::downgrade(&self.0));
+        let id = rand::random();
+        let files = Arc::downgrade(&self.0);
         self.0.lock().insert(id, file);
         numax_tasks::spawn(async move {
             tokio::time::sleep(TIMEOUT).await;

@@ -21,7 +21,8 @@ pub(super) fn arrange(given: Vec<(Option<Position>, Bytes)>) -> Result<Vec<Eleme
     let mut elements: Vec<Element> = Vec::with_capacity(given.len());
     for (fresh, (id, value)) in (1..).zip(given) {
         let place = unmoved.pop_if(|next| id.as_ref() == Some(&*next)).or_else(|| {
-            let (left, right) = (elements.last().map(|last| &last.place), unmoved.last());
+            let left = elements.last().map(|last| &last.place);
+            let right = unmoved.last();
             let insertion = Insertion { side: Side::Behind, left, right, writer, fresh, again: false };
             Position::between(insertion, |_| true)
         });
@@ -36,7 +37,8 @@ pub(super) fn arrange(given: Vec<(Option<Position>, Bytes)>) -> Result<Vec<Eleme
 /// A longest ascending subsequence, with its last id first.
 fn longest_ascending<'a>(ids: impl Iterator<Item = &'a Position>) -> Vec<Position> {
     // The lowest id that ends a subsequence of each length, and each id with the length of the one before it.
-    let (mut ends, mut ranked) = (Vec::<&Position>::new(), Vec::new());
+    let mut ends = Vec::<&Position>::new();
+    let mut ranked = Vec::new();
     for id in ids {
         let rank = ends.partition_point(|end| *end < id);
         match ends.get_mut(rank) {

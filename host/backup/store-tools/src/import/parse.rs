@@ -69,7 +69,8 @@ pub(super) fn write(KeyWrite { family, key, value, update, escaped }: &KeyWrite)
     }
     let expected = |form: &str| format!("a value of the family {family} must be {form}");
     let string = |value: &Value, form, limit| bytes(value.as_str().ok_or_else(|| expected(form))?, limit);
-    let (array, object) = ("an array of strings", "an object whose values are strings");
+    let array = "an array of strings";
+    let object = "an object whose values are strings";
     let elements = || value.as_array().map(|all| all.iter()).ok_or_else(|| expected(array));
     let value = match store::family(family) {
         Some(Kind::Counter) => {

@@ -59,7 +59,8 @@ impl Import {
         let _exclusive = ONE_WRITER.lock();
         let Self { lines, options, can_vote } = self;
         let writes = !options.dry_run && !options.preview;
-        let (mut checker, mut writer) = (Checker::new(replica), Writer::new(replica));
+        let mut checker = Checker::new(replica);
+        let mut writer = Writer::new(replica);
         checker.can_vote = can_vote;
         checker.has_unseen_lines = options.dry_run && options.first_line.is_some_and(|line| line > 1);
         if let Some(id) = options.open_file {
@@ -76,7 +77,8 @@ impl Import {
             let detail = file.incomplete().detail;
             result.lines.push(LinePreview { line: last_line, outcome: LineOutcome::Refused, detail });
         }
-        let (mut ballots, mut upload) = (Vec::new(), None);
+        let mut ballots = Vec::new();
+        let mut upload = None;
         if writes {
             for (line, target) in targets {
                 match target.value {
@@ -117,7 +119,8 @@ fn check(
     lines: Vec<Line>,
     options: ImportOptions,
 ) -> Result<(Imported, Vec<(u64, Target)>), Problem> {
-    let (mut result, mut targets) = (Imported::default(), Vec::new());
+    let mut result = Imported::default();
+    let mut targets = Vec::new();
     for Line { number, write } in lines {
         let checked = write.map_err(Problem::invalid).and_then(|mut write| {
             write.escaped = Some(is_escaped(&write, options)?);

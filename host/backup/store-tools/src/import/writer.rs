@@ -68,7 +68,9 @@ impl<'a> Writer<'a> {
         if self.steps >= COMMIT_STEPS || self.draft.bytes() >= COMMIT_BYTES {
             self.commit()?;
         }
-        let (key, replica, mut warning) = (&key, self.replica, None);
+        let key = &key;
+        let replica = self.replica;
+        let mut warning = None;
         match value {
             NewValue::Counter(wanted) => {
                 let missing = wanted.saturating_sub(self.counter(key)?);
@@ -128,7 +130,8 @@ impl<'a> Writer<'a> {
     /// The chunks are batches of their own, and the manifest follows the last piece. The pieces must have been checked.
     fn write_file(&mut self, key: &Key, piece: Option<FilePiece>) -> Result<(), Problem> {
         self.commit()?;
-        let (replica, open) = (self.replica, self.upload.take());
+        let replica = self.replica;
+        let open = self.upload.take();
         let written = Handle::current().block_on(async {
             let Some(piece) = piece else {
                 return numax_blobs::remove_file(replica, key.clone()).await.map(|()| None);

@@ -97,14 +97,17 @@ pub fn export(dir: &Path, filter: &Filter, out: &mut dyn Write) -> Result<Export
             format!("{} holds no log; name a datastore, or the folder of its segments", dir.display());
         return Err(DatastoreError::Unfit(detail));
     }
-    let (mut records, mut left_out) = (0, 0);
+    let mut records = 0;
+    let mut left_out = 0;
     let mut head = json!({ "numax_log": VERSION, "complete": filter.is_all() && start == Some(0) });
     if filter.is_prefix() && !filter.is_all() && start == Some(0) {
         head["prefix"] = true.into();
     }
     // The first line waits for a record, so that nothing is written for a time that is refused.
-    let (mut head, mut written) = (Some(head), Ok(()));
-    let (mut later, mut earliest_ms) = (Later::new(filter.until_ms.unwrap_or(u64::MAX)), u64::MAX);
+    let mut head = Some(head);
+    let mut written = Ok(());
+    let mut later = Later::new(filter.until_ms.unwrap_or(u64::MAX));
+    let mut earliest_ms = u64::MAX;
     let log = salvage(&disk, place, |end, record| {
         let batch = record.batch.clone().and_then(|batch| Batch::decode(batch).ok());
         earliest_ms = earliest_ms.min(batch.as_ref().map_or(u64::MAX, |batch| batch.hlc.ms()));
@@ -118,7 +121,8 @@ pub fn export(dir: &Path, filter: &Filter, out: &mut dyn Write) -> Result<Export
     })?;
     if let Some(head) = head {
         if let Some(until_ms) = filter.until_ms.filter(|until_ms| later.any() && *until_ms < earliest_ms) {
-            let (until, start) = (time(until_ms), time(earliest_ms));
+            let until = time(until_ms);
+            let start = time(earliest_ms);
             return Err(DatastoreError::Unfit(format!(
                 "{until} is before the log, which starts at {start}; choose a later time"
             )));

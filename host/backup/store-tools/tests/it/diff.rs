@@ -8,9 +8,11 @@ use crate::node::{Node, commit, key, run, send};
 
 #[test]
 fn batches_on_their_way_are_no_fault_and_a_lost_row_is_one() {
-    let (a, b) = (Node::new(1, Engine::Redb), Node::new(2, Engine::Fjall));
+    let a = Node::new(1, Engine::Redb);
+    let b = Node::new(2, Engine::Fjall);
     a.write(0..20);
-    let (here, there) = (a.open(), b.open());
+    let here = a.open();
+    let there = b.open();
     send(&here, &there);
     run(there.shutdown()).unwrap();
     run(here.shutdown()).unwrap();
@@ -29,7 +31,8 @@ fn batches_on_their_way_are_no_fault_and_a_lost_row_is_one() {
     assert_eq!(found.differences.len(), 3);
     assert!(found.differences.iter().all(|one| one.verdict == Verdict::Behind), "{found:?}");
 
-    let (here, there) = (a.open(), b.open());
+    let here = a.open();
+    let there = b.open();
     send(&here, &there);
     run(there.shutdown()).unwrap();
     run(here.shutdown()).unwrap();
@@ -46,7 +49,8 @@ fn batches_on_their_way_are_no_fault_and_a_lost_row_is_one() {
     let found = compare(false);
     let [one] = &found.differences[..] else { panic!("{found:?}") };
     assert_eq!((one.row.as_str(), one.verdict), ("element 12", Verdict::RowsOfB));
-    let (a, b) = (a.store(), b.store());
+    let a = a.store();
+    let b = b.store();
     assert!(found.lines(&a, &b, false).join("\n").contains("numax repair --data B"));
     assert_eq!(found.json(&a, &b)["differences"][0]["verdict"], "rows-of-b");
 }

@@ -39,7 +39,8 @@ fn values_rows_and_batches_are_shown() {
             assert_eq!(get(&store, &key(name), &Kind::ALL).unwrap()[0].1.shown(), shown);
         }
         let all = keys(&store, &KeyQuery::default()).unwrap();
-        let (mut paged, mut query) = (Vec::new(), KeyQuery { limit: Some(3), ..KeyQuery::default() });
+        let mut paged = Vec::new();
+        let mut query = KeyQuery { limit: Some(3), ..KeyQuery::default() };
         loop {
             let page = keys(&store, &query).unwrap();
             assert!((1..=3).contains(&page.keys.len()));
@@ -67,7 +68,8 @@ fn values_rows_and_batches_are_shown() {
 
 #[test]
 fn a_log_leads_back_to_the_state() {
-    let (node, new) = (Node::new(1, Engine::Redb), TempDir::new().unwrap());
+    let node = Node::new(1, Engine::Redb);
+    let new = TempDir::new().unwrap();
     let hash = node.write(0..40);
     let lines = |filter: &Filter| {
         let mut out = Vec::new();

@@ -18,7 +18,8 @@ pub struct Node {
 
 impl Node {
     pub fn new(id: u8, engine: Engine) -> Self {
-        let (dir, id) = (TempDir::new().unwrap(), NodeId([id; 32]));
+        let dir = TempDir::new().unwrap();
+        let id = NodeId([id; 32]);
         let mut config = ReplicaConfig { engine, ..ReplicaConfig::new(dir.path(), id) };
         config.core.segment_bytes = 16 << 10;
         Self { dir, id, config }

@@ -42,10 +42,12 @@ fn damaged_rows_are_made_anew_of_the_log_node_local_ones_too() {
 
 #[test]
 fn a_damaged_log_goes_with_what_the_rows_do_not_have_and_peers_bring_that_back() {
-    let (node, peer) = (Node::new(1, Engine::Redb), Node::new(2, Engine::Redb));
+    let node = Node::new(1, Engine::Redb);
+    let peer = Node::new(2, Engine::Redb);
     let hash = node.write(0..100);
     {
-        let (here, there) = (node.open(), peer.open());
+        let here = node.open();
+        let there = peer.open();
         send(&here, &there);
         run(here.shutdown()).unwrap();
         run(there.shutdown()).unwrap();
@@ -67,7 +69,8 @@ fn a_damaged_log_goes_with_what_the_rows_do_not_have_and_peers_bring_that_back()
     // Without rows what stands behind the damage does not fit any more.
     let later = node.write(100..200);
     {
-        let (here, there) = (node.open(), peer.open());
+        let here = node.open();
+        let there = peer.open();
         send(&here, &there);
         run(here.shutdown()).unwrap();
         run(there.shutdown()).unwrap();
@@ -78,7 +81,8 @@ fn a_damaged_log_goes_with_what_the_rows_do_not_have_and_peers_bring_that_back()
     would_lose(&node);
     let report = repair(node.path(), node.id, true, |_| ()).unwrap();
     assert!(report.left_out > 0, "{report:?}");
-    let (here, there) = (node.open(), peer.open());
+    let here = node.open();
+    let there = peer.open();
     assert_ne!(here.state_hash().unwrap(), later);
     send(&there, &here);
     assert_eq!(here.state_hash().unwrap(), later);

@@ -30,7 +30,8 @@ fn hidden_reserved_keys_take_no_place_on_a_page() {
         run(replica.shutdown()).unwrap();
         let store = node.store();
         let page = |prefix: &str, cursor: &str, hide_reserved| {
-            let (prefix, cursor) = (prefix.to_owned(), cursor.to_owned());
+            let prefix = prefix.to_owned();
+            let cursor = cursor.to_owned();
             let query = SummaryQuery { prefix, cursor, hide_reserved, ..SummaryQuery::default() };
             Vec::from_iter(values(store.rows(), &query).unwrap().into_iter().map(|(_, value)| value.name))
         };

@@ -134,7 +134,8 @@ fn grow_only_and_blocked_counters_are_listed_with_the_reason() {
         node.turn(|draft| draft.counter_increment(&key("a"), 4));
         add(&node, 5);
     });
-    let (mut host, counters_blocked) = (Recorder::default(), Some("node two is away".to_owned()));
+    let mut host = Recorder::default();
+    let counters_blocked = Some("node two is away".to_owned());
     node.undo_with(&period, Options { counters_blocked, ..options("a") }, &mut host).unwrap();
     assert_eq!(outcomes(&host.entries), [("a", NotRestored); 2]);
     let reasons = Vec::from_iter(host.entries.iter().filter_map(|entry| entry.reason.as_deref()));

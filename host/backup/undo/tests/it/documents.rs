@@ -40,8 +40,10 @@ fn only_the_changed_part_of_a_text_is_edited_so_an_unseen_edit_stays_in_place() 
 
 #[test]
 fn an_editor_sees_an_emptied_rich_document_return_and_that_can_be_undone() {
-    let ([node], editor) = (nodes(), Doc::new());
-    let (body, meta) = (editor.get_or_insert_text("body"), editor.get_or_insert_map("meta"));
+    let [node] = nodes();
+    let editor = Doc::new();
+    let body = editor.get_or_insert_text("body");
+    let meta = editor.get_or_insert_map("meta");
     body.insert_with_attributes(
         &mut editor.transact_mut(),
         0,
@@ -66,7 +68,8 @@ fn an_editor_sees_an_emptied_rich_document_return_and_that_can_be_undone() {
 
 #[test]
 fn a_text_that_exceeds_one_batch_returns() {
-    let ([node], piece) = (nodes(), "0123456789".repeat(90_000));
+    let [node] = nodes();
+    let piece = "0123456789".repeat(90_000);
     (0..4).for_each(|_| node.turn(|draft| draft.text_insert(&key("a"), 0, &piece)));
     let period = node.during(|| node.turn(|draft| draft.text_clear(&key("a"))));
     assert_eq!(outcomes(&node.undo(&period)), [("a", Restored)]);

@@ -85,7 +85,8 @@ fn a_write_of_the_period_that_arrives_after_an_undo_is_taken_back_by_the_next() 
 #[test]
 fn an_interrupted_undo_of_a_large_map_continues() {
     const FIELDS: u64 = 1200;
-    let ([node], map) = (nodes(), key("a"));
+    let [node] = nodes();
+    let map = key("a");
     let fields = || (0..FIELDS).map(u64::to_be_bytes);
     node.turn(|draft| fields().try_for_each(|field| draft.map_set(&map, &field, "good".into())));
     let period =
@@ -103,7 +104,8 @@ fn an_interrupted_undo_of_a_large_map_continues() {
 
 #[test]
 fn the_largest_values_are_spread_over_batches() {
-    let ([node], names) = (nodes(), ["a1", "a2", "a3", "a4", "a5"]);
+    let [node] = nodes();
+    let names = ["a1", "a2", "a3", "a4", "a5"];
     let large = bytes::Bytes::from(vec![7; numax_crdt::limits::MAX_VALUE]);
     names.into_iter().for_each(|name| node.turn(|draft| draft.register_set(&key(name), large.clone())));
     let period = node.during(|| names.into_iter().for_each(|name| node.clear(name)));
@@ -117,7 +119,8 @@ fn the_largest_values_are_spread_over_batches() {
 
 #[test]
 fn a_list_element_that_was_moved_after_the_period_is_left_alone() {
-    let ([node], list) = (nodes(), key("a"));
+    let [node] = nodes();
+    let list = key("a");
     node.turn(|draft| draft.list_insert(&list, &Place::Last, "first".into()));
     let before = node.view();
     let id = node.turn(|draft| draft.list_insert(&list, &Place::Last, "second".into()));
@@ -143,7 +146,8 @@ fn expiring_values_keep_their_deadlines() {
     set("a-long", "good", HOUR);
     set("a-short", "good", 1000);
     set("a-shortened", "good", HOUR);
-    let (long, shortened) = (get("a-long"), get("a-shortened"));
+    let long = get("a-long");
+    let shortened = get("a-shortened");
     let period = node.during(|| {
         remove("a-long");
         remove("a-short");
@@ -180,7 +184,8 @@ fn a_preview_reports_the_same_and_writes_nothing() {
 #[test]
 fn reserved_keys_are_never_changed_except_those_of_a_named_keyvalue_store() {
     let [node] = nodes();
-    let (system, store) = (key("__nx/releases"), key("__nx/kv/default/"));
+    let system = key("__nx/releases");
+    let store = key("__nx/kv/default/");
     let write = |map| node.turn(|draft| draft.as_system(|draft| draft.map_set(map, b"field", "new".into())));
     let period = node.during(|| [&system, &store].into_iter().for_each(write));
     for (prefix, expected) in

@@ -28,7 +28,8 @@ fn chunks(node: &Node, name: &str) -> u64 {
 
 #[test]
 fn files_return_with_their_chunks_first_and_leave_no_chunks_behind() {
-    let (_runtime, [node]) = (RUNTIME.enter(), nodes());
+    let _runtime = RUNTIME.enter();
+    let [node] = nodes();
     let photo = Vec::from_iter((0..2 * CHUNK_SIZE + 9).map(|index| (index % 251) as u8));
     upload(&node, "a-deleted", &photo);
     upload(&node, "a-replaced", b"");
@@ -51,7 +52,8 @@ fn files_return_with_their_chunks_first_and_leave_no_chunks_behind() {
 
 #[test]
 fn a_file_that_is_uploaded_during_the_restore_stays() {
-    let (_runtime, [node]) = (RUNTIME.enter(), nodes());
+    let _runtime = RUNTIME.enter();
+    let [node] = nodes();
     upload(&node, "a", &vec![1; 2 * CHUNK_SIZE]);
     let period = node.during(|| RUNTIME.block_on(remove_file(&node.replica, key("a"))).unwrap());
     // The third call comes before the second chunk.

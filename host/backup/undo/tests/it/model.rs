@@ -22,8 +22,8 @@ type State = BTreeMap<Entry, String>;
 fn state(view: &StateView, keys: &[String]) -> State {
     let mut state = State::new();
     for (kind, name) in KINDS.into_iter().flat_map(|kind| keys.iter().map(move |name| (kind, name))) {
-        let (rows, mut add) =
-            (view.value(kind, &key(name)), |part, value| state.insert((kind, name.clone(), part), value));
+        let rows = view.value(kind, &key(name));
+        let mut add = |part, value| state.insert((kind, name.clone(), part), value);
         match (kind, Value::of(view, kind, &key(name), 0).unwrap()) {
             (Kind::Map | Kind::Set, _) => {
                 for (field, value) in entries::list(&rows, kind, &Range::default(), usize::MAX).unwrap() {
@@ -45,9 +45,11 @@ fn state(view: &StateView, keys: &[String]) -> State {
 
 /// Makes one random write, and returns the entry that it changed, if any.
 fn write(draft: &mut Draft, rng: &mut ChaCha8Rng, name: &str) -> Result<Option<Entry>, DraftError> {
-    let (key, kind, removes) = (&key(name), KINDS[rng.random_range(0..KINDS.len())], rng.random_bool(0.4));
-    let (field, value) =
-        (Bytes::from(vec![rng.random_range(0..2)]), Bytes::from(rng.random::<u32>().to_string()));
+    let key = &key(name);
+    let kind = KINDS[rng.random_range(0..KINDS.len())];
+    let removes = rng.random_bool(0.4);
+    let field = Bytes::from(vec![rng.random_range(0..2)]);
+    let value = Bytes::from(rng.random::<u32>().to_string());
     let ids = draft.list_ids(key, &Range::default(), 100)?.items;
     let id = ids.get(rng.random_range(0..=ids.len())).cloned().and_then(Position::parse);
     let mut part = Bytes::new();
@@ -84,7 +86,8 @@ fn write(draft: &mut Draft, rng: &mut ChaCha8Rng, name: &str) -> Result<Option<E
 fn writes(nodes: &[&Node; 2], rng: &mut ChaCha8Rng, keys: &[String], count: usize) -> BTreeSet<Entry> {
     let mut changed = BTreeSet::new();
     for _ in 0..count {
-        let (node, name) = (nodes[rng.random_range(0..2)], &keys[rng.random_range(0..keys.len())]);
+        let node = nodes[rng.random_range(0..2)];
+        let name = &keys[rng.random_range(0..keys.len())];
         changed.extend(node.turn(|draft| write(draft, rng, name)));
         if rng.random_bool(0.05) {
             sync(nodes);
@@ -104,7 +107,8 @@ fn expected(
     [before, after, now]: [&State; 3],
     changed_later: &BTreeSet<Entry>,
 ) -> (State, usize) {
-    let (mut state, mut left_alone) = (now.clone(), 0);
+    let mut state = now.clone();
+    let mut left_alone = 0;
     for entry in BTreeSet::from_iter(before.keys().chain(after.keys())) {
         let [earlier, last, current] = [before, after, now].map(|state| state.get(entry));
         let restored = match entry.0 {
@@ -130,9 +134,11 @@ fn expected(
 #[test]
 fn an_undo_matches_the_model_can_be_repeated_and_can_be_undone() {
     let [one, two] = nodes();
-    let (nodes, mut totals) = ([&one, &two], [0, 0]);
+    let nodes = [&one, &two];
+    let mut totals = [0, 0];
     for seed in 0..SEEDS {
-        let (mut rng, prefix) = (ChaCha8Rng::seed_from_u64(seed), format!("{seed}/in"));
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let prefix = format!("{seed}/in");
         let keys = ["in1", "in2", "out"].map(|name| format!("{seed}/{name}"));
         let undo = |node: &Node, period: &Period| {
             let mut host = Recorder::default();

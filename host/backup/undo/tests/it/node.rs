@@ -30,7 +30,9 @@ pub struct Node {
 pub fn nodes<const N: usize>() -> [Node; N] {
     let clock = Arc::new(AtomicU64::new(START));
     std::array::from_fn(|index| {
-        let (dir, id, read) = (tempfile::tempdir().unwrap(), NodeId([index as u8 + 1; 32]), clock.clone());
+        let dir = tempfile::tempdir().unwrap();
+        let id = NodeId([index as u8 + 1; 32]);
+        let read = clock.clone();
         let given = Some(Given { now_ms: Arc::new(move || read.load(Relaxed)) });
         let replica = Replica::open(ReplicaConfig { given, ..ReplicaConfig::new(dir.path(), id) }).unwrap();
         Node { replica, clock: clock.clone(), _dir: dir }
@@ -90,7 +92,8 @@ impl Node {
     pub fn batches_after(&self, known: &numax_crdt::VersionVector) -> Vec<bytes::Bytes> {
         // A view makes every commit available to peers.
         self.view();
-        let (mut batches, mut cursor) = (Vec::new(), None);
+        let mut batches = Vec::new();
+        let mut cursor = None;
         loop {
             let page = self.replica.batches_after(known, cursor, 16 << 20).unwrap();
             batches.extend(page.batches);
@@ -115,7 +118,8 @@ impl Node {
         host: &mut Recorder<'_>,
     ) -> Result<(), UndoError> {
         self.wait(10);
-        let (_runtime, mut undo) = (RUNTIME.enter(), Undo::new(&self.replica, &period.0, &period.1, options));
+        let _runtime = RUNTIME.enter();
+        let mut undo = Undo::new(&self.replica, &period.0, &period.1, options);
         for bytes in self.batches_after(period.1.vector()) {
             Batch::decode(bytes).unwrap().ops.iter().try_for_each(|op| undo.note_later(op))?;
         }

@@ -102,7 +102,8 @@ impl<'a> Export<'a> {
                 known: VERSION.into(),
             });
         }
-        let (manifest, hash) = (export.read(length as usize)?, export.read(blake3::OUT_LEN)?);
+        let manifest = export.read(length as usize)?;
+        let hash = export.read(blake3::OUT_LEN)?;
         export.verify(hash, &header, &manifest)?;
         Ok((export, manifest))
     }
@@ -110,17 +111,21 @@ impl<'a> Export<'a> {
     fn load(&mut self, work: &mut Work, job: &Job<'_>) -> Result<()> {
         loop {
             let mut header = Reader::new(self.read(5)?.into());
-            let (kind, length) = (header.u8(WHAT)?, u32::from_le_bytes(header.array(WHAT)?));
-            let (hash, packed) = (self.read(blake3::OUT_LEN)?, self.read(length as usize)?);
+            let kind = header.u8(WHAT)?;
+            let length = u32::from_le_bytes(header.array(WHAT)?);
+            let hash = self.read(blake3::OUT_LEN)?;
+            let packed = self.read(length as usize)?;
             self.verify(hash, &[kind], &packed)?;
             if kind == LAST_CHUNK {
                 return Ok(());
             }
-            let (decoder, mut bytes) = (zstd::Decoder::new(&packed[..]).map_err(damaged)?, Vec::new());
+            let decoder = zstd::Decoder::new(&packed[..]).map_err(damaged)?;
+            let mut bytes = Vec::new();
             job.advance(decoder.take(MAX_BYTES as u64).read_to_end(&mut bytes).map_err(damaged)?)?;
             let mut rows = Reader::new(bytes.into());
             while rows.remaining() > 0 {
-                let (table, key) = (rows.u8(WHAT)?, rows.bytes(WHAT, MAX_BYTES)?);
+                let table = rows.u8(WHAT)?;
+                let key = rows.bytes(WHAT, MAX_BYTES)?;
                 work.load(job.node, table, &key, rows.bytes(WHAT, MAX_BYTES)?)?;
             }
         }
@@ -135,7 +140,8 @@ impl<'a> Export<'a> {
     }
 
     fn read(&self, length: usize) -> Result<Vec<u8>> {
-        let (mut bytes, limit) = (Vec::new(), length.min(MAX_BYTES) as u64);
+        let mut bytes = Vec::new();
+        let limit = length.min(MAX_BYTES) as u64;
         (&self.file).take(limit).read_to_end(&mut bytes).map_err(failed("reading", self.path))?;
         if bytes.len() < length { Err(damaged("the export ends too early")) } else { Ok(bytes) }
     }

@@ -68,7 +68,8 @@ pub(super) fn entry_name(kind: Kind, key: &[u8], entry: &[u8]) -> Vec<u8> {
 pub(super) fn parse_name(name: &Bytes) -> Result<(Kind, Key, Bytes)> {
     const WHAT: &str = "a row name";
     let mut reader = Reader::new(name.clone());
-    let (kind, mut key) = (Kind::from_number(reader.u8(WHAT)?), Vec::new());
+    let kind = Kind::from_number(reader.u8(WHAT)?);
+    let mut key = Vec::new();
     if !Kind::ALL.contains(&kind) {
         return Err(damaged(format!("a row has the unknown family {}", kind.number())));
     }
@@ -125,7 +126,8 @@ pub(super) struct Cell {
 impl Cell {
     pub(super) fn decode(row: Bytes, origins: &Origins) -> Result<Self> {
         let mut reader = Reader::new(row);
-        let (hlc, dot) = (Hlc::from_u64(reader.u64("a time")?), origins.read_dot(&mut reader)?);
+        let hlc = Hlc::from_u64(reader.u64("a time")?);
+        let dot = origins.read_dot(&mut reader)?;
         let is_live = reader.u8("a cell")? != 0;
         Ok(Self { hlc, dot, value: is_live.then_some(read_rest(reader)?) })
     }
@@ -159,7 +161,8 @@ impl Element {
     pub(super) fn decode(id: Uuid, row: Bytes, origins: &Origins) -> Result<Self> {
         const WHAT: &str = "a list element";
         let mut reader = Reader::new(row);
-        let (flags, dot) = (reader.u8(WHAT)?, origins.read_dot(&mut reader)?);
+        let flags = reader.u8(WHAT)?;
+        let dot = origins.read_dot(&mut reader)?;
         let parent = if flags & Self::HAS_PARENT != 0 { reader.array(WHAT)? } else { Self::ROOT };
         let rank = if flags & Self::HAS_RANK != 0 { reader.array(WHAT)? } else { id };
         // This also rules out cycles.

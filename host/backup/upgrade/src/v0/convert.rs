@@ -67,7 +67,8 @@ pub(super) fn each_item(work: &Work, job: &Job<'_>, visit: Visit<'_>) -> Result<
         let writes = vec![untimed(migration, Bytes::new())];
         visit(Item::Row { kind: Kind::Heads, key: &Key::EMPTY, sub: Vec::new(), writes })?;
     }
-    let (mut last_list, mut document) = (None, None::<Document>);
+    let mut last_list = None;
+    let mut document = None::<Document>;
     for_each_row(&*work.engine, Table::Rows, |name, row| {
         job.advance(name.len() + row.len())?;
         let (kind, key, sub) = parse_name(&name)?;

@@ -60,8 +60,10 @@ pub(super) fn moves(
     mut visit: impl FnMut(Uuid, Vec<u8>) -> Result<()>,
 ) -> Result<()> {
     const FIRST: [Uuid; 2] = [Element::ROOT; 2];
-    let (mut places, mut following) = (Places::new(), vec![u8::MAX]);
-    let (mut id, mut after) = (Element::ROOT, FIRST);
+    let mut places = Places::new();
+    let mut following = vec![u8::MAX];
+    let mut id = Element::ROOT;
+    let mut after = FIRST;
     loop {
         while let Some(child) = next_child(work, list, id, after)? {
             (id, after) = (child, FIRST);
@@ -124,7 +126,8 @@ mod tests {
     #[test]
     fn any_order_of_ids_gets_ascending_places_with_room_between_them() {
         for seed in 0..200_u64 {
-            let (mut places, mut right) = (Places::new(), None);
+            let mut places = Places::new();
+            let mut right = None;
             for number in 0..30 {
                 // The shift varies which part of a position tells the ids apart.
                 let id = (u128::from(mix(seed << 8 | number)) << (seed % 65)).to_be_bytes();
@@ -135,7 +138,8 @@ mod tests {
                     "seed {seed}"
                 );
                 for side in [Side::Before, Side::Behind] {
-                    let (left, right) = (Some(&left), right.as_ref());
+                    let left = Some(&left);
+                    let right = right.as_ref();
                     let insertion = Insertion { side, left, right, writer: 7, fresh: 1, again: false };
                     assert!(Position::between(insertion, |_| false).is_some(), "seed {seed}");
                 }

@@ -117,7 +117,8 @@ impl Segment<'_> {
 
     /// Reads up to `length` bytes.
     fn read(&mut self, length: usize) -> Result<Vec<u8>> {
-        let (mut bytes, limit) = (Vec::new(), length.min(MAX_FRAME) as u64);
+        let mut bytes = Vec::new();
+        let limit = length.min(MAX_FRAME) as u64;
         (&mut self.input).take(limit).read_to_end(&mut bytes).map_err(failed("reading", self.path))?;
         Ok(bytes)
     }

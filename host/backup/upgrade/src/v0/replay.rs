@@ -36,7 +36,8 @@ pub(super) fn record(work: &mut Work, record: Bytes, position: u64) -> Result<()
     }
     if flags & HAS_LOCAL != 0 {
         for _ in 0..reader.varint(WHAT)? {
-            let (is_put, key) = (reader.u8(WHAT)? != 0, reader.bytes(WHAT, usize::MAX)?);
+            let is_put = reader.u8(WHAT)? != 0;
+            let key = reader.bytes(WHAT, usize::MAX)?;
             // Removing a staged page stands for merging it.
             if key.starts_with(STAGED) {
                 return Err(TRANSFER);
@@ -56,7 +57,8 @@ pub(super) fn record(work: &mut Work, record: Bytes, position: u64) -> Result<()
 }
 
 fn batch(work: &mut Work, bytes: Bytes, flags: u8, position: u64) -> Result<()> {
-    let (mut reader, mut origins) = (Reader::new(bytes), Origins::default());
+    let mut reader = Reader::new(bytes);
+    let mut origins = Origins::default();
     let _version = reader.u8(WHAT)?;
     for _ in 0..reader.varint(WHAT)? {
         origins.number(read_origin(&mut reader)?);
@@ -92,7 +94,8 @@ struct Batch<'a> {
 
 impl Batch<'_> {
     fn operation(&mut self) -> Result<()> {
-        let (tag, key) = (self.reader.u8(WHAT)?, self.bytes()?);
+        let tag = self.reader.u8(WHAT)?;
+        let key = self.bytes()?;
         match tag {
             1 => self.count(Kind::Counter, &key, 1),
             2 => self.count(Kind::PnCounter, &key, 2),
@@ -113,10 +116,12 @@ impl Batch<'_> {
         let name = entry_name(kind, key, &self.work.origins.number(self.dot.origin).to_be_bytes());
         let mut old = Reader::new(self.work.row(&name)?.unwrap_or(Bytes::from_static(&[0; 3])));
         let _seq = old.varint(WHAT)?;
-        let (mut row, mut has_grown) = (Vec::new(), false);
+        let mut row = Vec::new();
+        let mut has_grown = false;
         put_varint(&mut row, self.dot.seq);
         for _ in 0..totals {
-            let (before, total) = (old.varint(WHAT)?, self.reader.varint(WHAT)?);
+            let before = old.varint(WHAT)?;
+            let total = self.reader.varint(WHAT)?;
             has_grown |= total > before;
             put_varint(&mut row, total.max(before));
         }

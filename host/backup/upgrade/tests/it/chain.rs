@@ -43,7 +43,9 @@ fn each_schema_gets_the_steps_that_it_lacks() {
 #[test]
 fn a_migration_can_be_rolled_back_and_repeated() {
     let folder = old("redb");
-    let (dir, before, aside) = (folder.path(), files(folder.path()), tempfile::tempdir().unwrap());
+    let dir = folder.path();
+    let before = files(folder.path());
+    let aside = tempfile::tempdir().unwrap();
     migrate(dir).unwrap();
     for name in ["meta.json", "rows", "log"] {
         fs::rename(dir.join(name), aside.path().join(name)).unwrap();

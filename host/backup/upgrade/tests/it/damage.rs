@@ -24,7 +24,8 @@ fn edit(path: &Path, change: impl FnOnce(&mut Vec<u8>)) {
 #[track_caller]
 fn assert_refused<T>(message: &str, prepare: impl FnOnce(&Path) -> T) {
     let dir = old("redb");
-    let (_guard, before) = (prepare(dir.path()), files(dir.path()));
+    let _guard = prepare(dir.path());
+    let before = files(dir.path());
     let error = migrate(dir.path()).unwrap_err().to_string();
     assert!(error.contains(message), "{error}");
     assert_eq!(files(dir.path()), before);
@@ -45,7 +46,8 @@ fn damage_and_obstacles_are_reported_and_change_nothing() {
 
 #[test]
 fn an_incomplete_last_record_is_left_out_with_a_warning() {
-    let (dir, warnings) = (old("redb"), Cell::new(0));
+    let dir = old("redb");
+    let warnings = Cell::new(0);
     edit(&last_segment(dir.path()), |bytes| bytes.extend(b"\x40\0\0\0half a record"));
     let progress =
         |progress: Progress<'_>| warnings.update(|n| n + u32::from(matches!(progress, Progress::Warning(_))));

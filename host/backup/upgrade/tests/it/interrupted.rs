@@ -32,10 +32,12 @@ fn child() {
 
 #[test]
 fn a_kill_at_any_point_loses_nothing() {
-    let (expected, mut states) = (expected_rows("redb"), BTreeSet::new());
+    let expected = expected_rows("redb");
+    let mut states = BTreeSet::new();
     for point in 0..POINTS {
         let folder = old("redb");
-        let (dir, before) = (folder.path(), files(folder.path()));
+        let dir = folder.path();
+        let before = files(folder.path());
         let mut child = Command::new(env::current_exe().unwrap());
         child
             .args(["--ignored", "interrupted::child"])
@@ -63,10 +65,12 @@ fn a_kill_at_any_point_loses_nothing() {
 fn a_full_disk_at_any_point_loses_nothing() {
     let Some(disk) = SmallDisk::new(64) else { return };
     for engine in ["redb", "sled"] {
-        let (expected, mut failures) = (expected_rows(engine), 0);
+        let expected = expected_rows(engine);
+        let mut failures = 0;
         for point in 0..POINTS {
             let folder = old_in(engine, disk.path());
-            let (dir, before) = (folder.path(), files(folder.path()));
+            let dir = folder.path();
+            let before = files(folder.path());
             if let Err(error) = migrate_with_fault(dir, point, || disk.fill(0)) {
                 assert!(error.to_string().contains("space"), "{engine} at {point}: {error}");
                 assert_eq!(files(dir), before, "{engine} at {point}");

@@ -35,8 +35,8 @@ pub fn old_in(engine: &str, parent: &Path) -> TempDir {
 
 /// The checksums of the files in `meta.json`, `rows` and `log`.
 pub fn files(dir: &Path) -> BTreeMap<PathBuf, blake3::Hash> {
-    let (mut found, mut names) =
-        (BTreeMap::new(), Vec::from(["meta.json", "rows", "log"].map(PathBuf::from)));
+    let mut found = BTreeMap::new();
+    let mut names = Vec::from(["meta.json", "rows", "log"].map(PathBuf::from));
     while let Some(name) = names.pop() {
         if let Ok(entries) = fs::read_dir(dir.join(&name)) {
             names.extend(entries.map(|entry| name.join(entry.unwrap().file_name())));

@@ -45,7 +45,8 @@ fn no_other_crate_names_a_system() {
 /// Rust's files.
 fn find(dir: &Path, into: &mut Vec<PathBuf>) {
     for entry in fs::read_dir(dir).unwrap().map(Result::unwrap) {
-        let (path, name) = (entry.path(), entry.file_name());
+        let path = entry.path();
+        let name = entry.file_name();
         if entry.file_type().unwrap().is_dir() {
             if !["target", "node_modules"].iter().any(|made| name == *made) {
                 find(&path, into);

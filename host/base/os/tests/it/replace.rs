@@ -46,7 +46,8 @@ fn a_failure_names_its_step_and_leaves_nothing() {
 #[test]
 fn only_the_fixed_name_takes_the_place_of_another_file() {
     let dir = tempfile::tempdir().unwrap();
-    let (path, other) = (dir.path().join("cert.pem"), dir.path().join("cert.pem.new"));
+    let path = dir.path().join("cert.pem");
+    let other = dir.path().join("cert.pem.new");
     fs::write(&other, "other").unwrap();
     replace_file(&path, b"first", Access::Umask, Temporary::Random).unwrap();
     assert_eq!(fs::read(&other).unwrap(), b"other");

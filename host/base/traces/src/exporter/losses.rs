@@ -49,7 +49,9 @@ mod tests {
 
     #[test]
     fn an_outage_is_reported_once_even_if_some_exports_succeed() {
-        let (losses, start, mut reported) = (Losses::new("c".to_owned()), Instant::now(), Vec::new());
+        let losses = Losses::new("c".to_owned());
+        let start = Instant::now();
+        let mut reported = Vec::new();
         for (second, fails) in [(0, true), (5, false), (10, true), (500, true), (560, false), (565, true)] {
             let now = start + Duration::from_secs(second);
             match fails {

@@ -178,7 +178,8 @@ struct Reporting {
 
 impl SpanExporter for Reporting {
     async fn export(&self, batch: Vec<SpanData>) -> OTelSdkResult {
-        let (pipeline, spans) = (PIPELINE.wait(), batch.len());
+        let pipeline = PIPELINE.wait();
+        let spans = batch.len();
         pipeline.queued.fetch_sub(spans, Relaxed);
         match self.otlp.export(batch).await {
             Ok(()) => match self.collector.take_rejection() {

@@ -198,13 +198,15 @@ impl Claims {
 
     /// Whether an attempt for `owner` must wait. It evicts the attempts of other owners that have had their time.
     fn is_blocked(&mut self, claim: &mut Claim, owner: &str, entries: Vec<Entry>) -> bool {
-        let (known, repeats) = (std::mem::take(&mut claim.blockers), claim.repeats);
+        let known = std::mem::take(&mut claim.blockers);
+        let repeats = claim.repeats;
         let mut is_blocked = false;
         for blocker in entries.into_iter().filter(|entry| entry.owner != owner || Some(entry.id) == repeats) {
             let is_of_earlier_run = blocker.node == self.config.node && blocker.id.run != self.run;
             let wait = if is_of_earlier_run { 0 } else { EVICT_AFTER_MS };
             let due = known.get(&blocker.id).copied().unwrap_or(self.now + wait);
-            let (is_due, is_repeated) = (due <= self.now, Some(blocker.id) == repeats);
+            let is_due = due <= self.now;
+            let is_repeated = Some(blocker.id) == repeats;
             is_blocked |= !(is_due && is_repeated);
             let evicts = is_due && !is_repeated;
             claim.blockers.insert(blocker.id, if evicts { self.now + EVICT_AFTER_MS } else { due });
@@ -308,7 +310,8 @@ impl Claims {
     fn mark_if_elected(&mut self, claim: Claim, attempt: Entry, ballot: Ballot) {
         match self.majority(&ballot) {
             Some(after) => {
-                let (key, repeats) = (claim.call.request.key.clone(), claim.repeats);
+                let key = claim.call.request.key.clone();
+                let repeats = claim.repeats;
                 let number = self.write(Edit::Mark { key, attempt: attempt.clone(), after, repeats });
                 self.keep(number, claim, Stage::Marking(attempt));
             }
@@ -364,7 +367,8 @@ impl Claims {
 
     pub(super) fn tick_claims(&mut self) {
         // Calls that time out together would otherwise leave their queue one in each tick.
-        let (now, mut late) = (self.now, Vec::new());
+        let now = self.now;
+        let mut late = Vec::new();
         for queue in self.claimant.queues.values_mut() {
             late.extend(std::iter::from_fn(|| queue.pop_front_if(|call| call.deadline <= now)));
         }

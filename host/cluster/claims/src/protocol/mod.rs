@@ -181,7 +181,8 @@ impl Claims {
     }
 
     fn flood(&mut self, beacon: Beacon, from: Option<NodeId>) {
-        let (voter, body) = (beacon.origin.node, Message::Beacon(beacon).encode());
+        let voter = beacon.origin.node;
+        let body = Message::Beacon(beacon).encode();
         let peers = self.routes.peers.iter().filter(|peer| Some(**peer) != from && **peer != voter);
         self.fx.extend(peers.map(|&peer| Effect::Send { peer, body: body.clone() }));
     }

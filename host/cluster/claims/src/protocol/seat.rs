@@ -58,7 +58,8 @@ enum Stage {
 
 impl Seating {
     pub(super) fn new(config: &Config) -> Self {
-        let (stage, bindings) = (Stage::Listening(None), Bindings::new());
+        let stage = Stage::Listening(None);
+        let bindings = Bindings::new();
         Self {
             phase: phase_of(config),
             stage,
@@ -144,7 +145,8 @@ impl Claims {
                 seats.filter(|(name, token)| own.voters.contains(name) && is_current(name, Some(*token)));
             return BTreeSet::from_iter(seats.map(|(name, _)| name)).len() >= own.voters.majority();
         }
-        let (mut voting, mut all) = (BTreeSet::new(), BTreeSet::new());
+        let mut voting = BTreeSet::new();
+        let mut all = BTreeSet::new();
         for Profile { name, phase, seat, pending, .. } in profiles {
             let token = match phase {
                 Phase::Voting => seat.as_ref().map(|(_, token)| *token),

@@ -125,7 +125,9 @@ impl Claims {
     }
 
     pub(super) fn problems(&self) -> Vec<String> {
-        let (name, voters, profiles) = (&self.config.name, &self.config.voters, self.profiles());
+        let name = &self.config.name;
+        let voters = &self.config.voters;
+        let profiles = self.profiles();
         let mut problems = Vec::new();
         for voter in voters.names() {
             if profiles.iter().filter(|profile| profile.name == voter).count() > 1 {

@@ -105,7 +105,8 @@ impl Claims {
                 let Some(Open { path, question, .. }) = self.voter.open.remove(&id) else { continue };
                 let standing =
                     question.subject.map(|(_, attempt)| self.standing(attempt, &entries)).unwrap_or_default();
-                let (profile, heads) = (profile.clone(), heads.clone());
+                let profile = profile.clone();
+                let heads = heads.clone();
                 self.route_answer(
                     path,
                     Answer { ballot: question.ballot, profile, bindings: bindings_hash, heads, standing },

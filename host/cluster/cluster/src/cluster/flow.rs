@@ -155,7 +155,8 @@ impl Cluster {
         links: Vec<LinkId>,
         fx: &mut Vec<Effect>,
     ) {
-        let (now, awaited) = (self.now, self.awaited.entry(batch.origin).or_default());
+        let now = self.now;
+        let awaited = self.awaited.entry(batch.origin).or_default();
         let acks = |link| match awaited.acks.get(&link) {
             Some(acks) if acks.seq < awaited.seq => (link, *acks),
             acks => (

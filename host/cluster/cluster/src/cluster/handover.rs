@@ -24,7 +24,8 @@ impl Cluster {
     pub fn handover(&self, heads: &VersionVector) -> Handover {
         let mut written = written_by(&self.own, self.identity.node);
         written.merge(&written_by(heads, self.identity.node));
-        let (mut confirmed, mut has_lagging_peer) = (self.on_former_peers.clone(), false);
+        let mut confirmed = self.on_former_peers.clone();
+        let mut has_lagging_peer = false;
         for link in self.links.values().filter(|link| link.ready()) {
             let on_peer = self.own_batches_on(link);
             has_lagging_peer |= !on_peer.covers_vector(&written);
@@ -47,7 +48,8 @@ impl Cluster {
             }
             if state.in_transfer_until > self.now {
                 // A receipt says whether the transfer has ended.
-                let (batches, synced) = (VersionVector::new(), self.config.synced_copies);
+                let batches = VersionVector::new();
+                let synced = self.config.synced_copies;
                 fx.push(Effect::Send { link, message: Message::WantReceipt { batches, synced } });
             }
         }

@@ -39,7 +39,8 @@ impl Missing {
 
     /// Once a round: more patience if there was too little, else a little less.
     pub(super) fn adapt(&mut self) {
-        let ((least, most), (pushed, pulled)) = (PATIENCE_MS, std::mem::take(&mut self.pushed));
+        let (least, most) = PATIENCE_MS;
+        let (pushed, pulled) = std::mem::take(&mut self.pushed);
         self.longer_ms = match pulled * NEEDLESS > pushed {
             true => (self.longer_ms * 3 / 2 + least).min(most - least),
             false => self.longer_ms * 15 / 16,

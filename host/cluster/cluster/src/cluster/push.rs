@@ -114,11 +114,13 @@ impl Cluster {
             let batches = batches.len() as u64;
             return fx.push(Effect::Report(Report::PushDropped { peer: state.peer, batches }));
         }
-        let (mut last, mut needs) = (VersionVector::default(), VersionVector::default());
+        let mut last = VersionVector::default();
+        let mut needs = VersionVector::default();
         let mut pruned = Vec::new();
         for header in headers {
             let dot @ Dot { origin, seq } = header.dot();
-            let (own, before) = (self.own.get(&origin), seq.saturating_sub(1));
+            let own = self.own.get(&origin);
+            let before = seq.saturating_sub(1);
             let have = own.max(self.received.get(&origin));
             if have == before {
                 self.received.set(origin, seq);
@@ -209,7 +211,8 @@ impl Cluster {
 
 /// Unpacks batches in place, and gives their headers and their bytes together; or what is wrong with them.
 fn unpack_all(batches: &mut [Bytes], aliases: &[Origin]) -> Result<(Vec<BatchHeader>, usize), String> {
-    let (mut headers, mut bytes) = (Vec::with_capacity(batches.len()), 0);
+    let mut headers = Vec::with_capacity(batches.len());
+    let mut bytes = 0;
     for batch in batches {
         *batch = unpack(std::mem::take(batch), aliases).map_err(|error| format!("a batch: {error}"))?;
         bytes += batch.len();

@@ -31,7 +31,8 @@ impl Cluster {
         if busy || self.reads.len() >= self.config.reads_at_once {
             return;
         }
-        let (request, max_bytes) = (self.next_request(), self.config.page_bytes);
+        let request = self.next_request();
+        let max_bytes = self.config.page_bytes;
         let Some(serving) = self.links.get_mut(&link).map(|state| &mut state.serving) else { return };
         let Some((id, wanted)) = serving.waiting.take() else { return };
         let (read, nothing) = match wanted {
@@ -44,7 +45,8 @@ impl Cluster {
                     serving.after = self.own.iter().map(after).collect();
                     serving.cursor = None;
                 }
-                let (after, cursor) = (serving.after.clone(), serving.cursor);
+                let after = serving.after.clone();
+                let cursor = serving.cursor;
                 let nothing = Answer::Batches { batches: Vec::new(), end: End::Done };
                 (Read::Log { after, cursor, max_bytes }, nothing)
             }

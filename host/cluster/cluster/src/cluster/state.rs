@@ -227,7 +227,8 @@ impl Cluster {
         self.received = VersionVector::default();
         match outcome {
             Ok(Some(state)) => {
-                let (first, moved) = (!transfer.has_begun, transfer.state != state);
+                let first = !transfer.has_begun;
+                let moved = transfer.state != state;
                 (transfer.state, transfer.has_begun) = (state, true);
                 if moved {
                     transfer.failing_since = None;

@@ -100,7 +100,8 @@ impl Cluster {
     /// Asks peers that have what we lack for batches, unless these are on their way. If no log reaches back so far, state
     /// has to be transferred.
     pub(super) fn pull(&mut self, fx: &mut Vec<Effect>) {
-        let (mut busy, mut links) = (Vec::new(), Vec::new());
+        let mut busy = Vec::new();
+        let mut links = Vec::new();
         for (id, link) in &self.links {
             if link.pulling_until > self.now {
                 busy.push(*id);
@@ -113,7 +114,8 @@ impl Cluster {
         links.sort_by_key(|link| self.links.get(link).is_none_or(|link| !link.more));
         // A transfer needs peers that are free to give state.
         let most = if self.transfer.is_some() { 1 } else { PULLS_AT_ONCE };
-        let (mut lacking, mut hope) = (false, false);
+        let mut lacking = false;
+        let mut hope = false;
         for link in links {
             let Some(state) = self.links.get_mut(&link).filter(|_| busy.len() < most) else { continue };
             let have = |origin: &Origin| self.own.get(origin).max(self.received.get(origin));

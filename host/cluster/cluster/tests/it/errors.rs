@@ -21,7 +21,8 @@ fn the_dialler_heeds_each_errors_back_off_and_doubles_it() {
         (WireError::Internal { detail: detail() }, false, [1, 2, 4, 8, 16]),
     ] {
         assert_eq!(error.is_fatal(), fatal, "{error}");
-        let (mut node, peer) = (Node::new(1, Config::default()), origin(2).node);
+        let mut node = Node::new(1, Config::default());
+        let peer = origin(2).node;
         node.step(Event::Contacts(vec!["there:1".into()]));
         for (link, seconds) in (1..).zip(seconds) {
             node.step(Event::Found { address: "there:1".into(), peer });
@@ -65,7 +66,8 @@ fn who_floods_with_requests_is_told_when_to_come_back_and_others_are_served() {
 
 #[test]
 fn who_has_to_give_way_to_a_twin_leaves_it_the_link_for_a_second() {
-    let (mut node, peer) = (Node::new(1, Config::default()), origin(2).node);
+    let mut node = Node::new(1, Config::default());
+    let peer = origin(2).node;
     node.ready(2, 2, &[]);
     let profile = Profile::new("two".into(), vec!["there:1".into()], Default::default()).unwrap();
     let alive = Update { node: peer, life: Life::default(), says: Says::Alive(profile.into()) };

@@ -40,7 +40,8 @@ fn who_reaches_everybody_needs_no_relay() {
 
 #[test]
 fn a_message_is_delivered_and_passed_on_once() {
-    let (mut publisher, mut relay) = (among(1, &[2, 3, 4, 5]), among(5, &[]));
+    let mut publisher = among(1, &[2, 3, 4, 5]);
+    let mut relay = among(5, &[]);
     let message = publish(&mut publisher);
     assert!(matches!(message, Message::Fleeting(Fleeting { relay: true, .. })));
     let passed = |link| Effect::Send { link: LinkId(link), message: message.clone() };
@@ -52,7 +53,8 @@ fn a_message_is_delivered_and_passed_on_once() {
 
 /// A message of node 9 that is to be passed on, with a topic of its own.
 fn relayed(module: u64, number: u64, bytes: usize) -> Message {
-    let (topic, payload) = (format!("t{number}"), vec![0; bytes].into());
+    let topic = format!("t{number}");
+    let payload = vec![0; bytes].into();
     Message::Fleeting(Fleeting { publisher: origin(9), module, number, relay: true, topic, payload })
 }
 
@@ -62,8 +64,11 @@ fn sent_on(link: u64, effects: &[Effect]) -> Vec<Message> {
 
 #[test]
 fn a_flood_on_a_slow_link_costs_a_neighbour_no_message_and_one_window_of_time() {
-    let (mut relay, mut far) = (among(1, &[]), among(5, &[]));
-    let (mut line, mut chat, mut flood) = (VecDeque::new(), Vec::new(), 0);
+    let mut relay = among(1, &[]);
+    let mut far = among(5, &[]);
+    let mut line = VecDeque::new();
+    let mut chat = Vec::new();
+    let mut flood = 0;
     // In each step ten messages come, and three cross the link.
     for step in 0..500 {
         for n in 1..=10 {
@@ -98,9 +103,11 @@ fn the_last_acknowledgement_is_repeated_but_not_for_ever() {
 
 #[test]
 fn only_the_flood_is_slowed_and_all_of_it_leaves_before_a_stop() {
-    let (mut node, mut left) = (among(1, &[2, 3, 4]), 0);
+    let mut node = among(1, &[2, 3, 4]);
+    let mut left = 0;
     for _ in 0..60 {
-        let (topic, payload) = ("a".into(), vec![0; 60_000].into());
+        let topic = "a".into();
+        let payload = vec![0; 60_000].into();
         left += sent(&node.step(Event::Publish { module: FLOOD, topic, payload })).len();
     }
     node.step(Event::Publish { module: CHAT, topic: "a".into(), payload: "x".into() });

@@ -141,7 +141,8 @@ fn stopping_says_goodbye() {
 
 #[test]
 fn a_goodbye_right_after_new_facts_is_heard() {
-    let (mut leaving, mut staying) = (Node::new(1, Config::default()), Node::new(2, Config::default()));
+    let mut leaving = Node::new(1, Config::default());
+    let mut staying = Node::new(2, Config::default());
     leaving.ready(7, 2, &[]);
     staying.ready(7, 1, &[]);
     leaving.step(Event::Facts("a module".into()));

@@ -57,7 +57,8 @@ impl Mesh {
             self.made += 1;
             self.links.push((self.made, a, b));
             for (from, to, dialed) in [(a, b, true), (b, a, false)] {
-                let (link, peer) = (LinkId(self.made), crate::node::origin(to).node);
+                let link = LinkId(self.made);
+                let peer = crate::node::origin(to).node;
                 let effects = self.node(from).step(Event::LinkUp { link, peer, dialed });
                 self.run(from, effects);
             }

@@ -33,7 +33,8 @@ pub fn hello(node: u8) -> Hello {
 
 /// A batch that was written after `heads`, with so many bytes in it.
 pub fn after(heads: Vec<Dot>, node: u8, seq: u64, size: usize) -> (Dot, Bytes) {
-    let (hlc, row) = (Hlc::default(), RowName::Named(Bytes::new()));
+    let hlc = Hlc::default();
+    let row = RowName::Named(Bytes::new());
     let put = Some(Put { hlc, value: Bytes::from(vec![7; size]) });
     let op = Op { kind: Kind::Register, key: Key::new("k").unwrap(), row, takes: vec![], put };
     let batch = Batch { origin: origin(node), seq, hlc, heads, ops: vec![op] };
@@ -86,7 +87,8 @@ pub struct Node {
 
 impl Node {
     pub fn new(node: u8, config: Config) -> Self {
-        let (now, vector) = (Millis(0), VersionVector::default());
+        let now = Millis(0);
+        let vector = VersionVector::default();
         let mut this = Self {
             core: Cluster::new(config, identity(node), u64::from(node)),
             now,
@@ -144,7 +146,8 @@ impl Node {
 
     /// Lets so many milliseconds pass, and gives what else than rounds was asked for.
     pub fn pass(&mut self, ms: u64) -> Vec<Effect> {
-        let (end, mut effects) = (self.now.plus(ms), Vec::new());
+        let end = self.now.plus(ms);
+        let mut effects = Vec::new();
         while self.core.wake() <= end {
             self.now = self.now.max(self.core.wake());
             effects.extend(self.step(Event::Timer));
@@ -248,7 +251,8 @@ impl Node {
     pub fn ingest(&mut self, request: u64, batches: Vec<Bytes>) -> Vec<Effect> {
         let came = batches.len();
         self.waiting.extend(batches);
-        let (mut new, mut applied) = (Vec::new(), 0);
+        let mut new = Vec::new();
+        let mut applied = 0;
         let ready = |vector: &VersionVector, bytes: &Bytes| {
             let header = BatchHeader::peek(bytes).unwrap();
             let caused = header.heads.iter().all(|head| vector.covers(*head));

@@ -254,7 +254,8 @@ fn a_peer_lags_while_it_reads_on_or_much_waits_for_its_link() {
 fn a_suspect_lags_for_as_long_as_its_frames_come() {
     let mut node = small_pages();
     node.ready(2, 2, &[]);
-    let (peer, mut other) = (crate::node::origin(2).node, Node::new(2, Config::default()));
+    let peer = crate::node::origin(2).node;
+    let mut other = Node::new(2, Config::default());
     other.step(Event::Addresses(vec!["127.0.0.2:9000".parse().unwrap()]));
     other.ready(2, 1, &[]);
     let tell = |from: &mut Node, to: &mut Node| {

@@ -178,6 +178,7 @@ fn the_cost_of_a_push_does_not_grow_with_the_processes_that_have_written() {
         };
         (1..20).map(cost).min().unwrap()
     };
-    let (few, many) = (least(5), least(400));
+    let few = least(5);
+    let many = least(400);
     assert!(many <= few + few / 10, "{few} and {many} bytes of memory");
 }

@@ -10,7 +10,8 @@ fn a_round_a_second_with_jitter_and_with_everybody_in_time() {
     let mut node = Node::new(1, Config::default());
     node.ready(2, 2, &[]);
     node.ready(3, 3, &[]);
-    let (mut seen, mut gaps) = (std::collections::BTreeSet::new(), std::collections::BTreeSet::new());
+    let mut seen = std::collections::BTreeSet::new();
+    let mut gaps = std::collections::BTreeSet::new();
     for _ in 0..40 {
         let before = node.now;
         let effects = node.round();

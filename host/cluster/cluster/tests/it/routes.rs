@@ -112,7 +112,8 @@ fn an_orphan_does_not_wait() {
 
 #[test]
 fn aliases_are_used_once_confirmed_and_must_have_been_told() {
-    let (mut sender, mut receiver) = (linked(), linked());
+    let mut sender = linked();
+    let mut receiver = linked();
     let aliases = Message::Aliases { first: 0, origins: vec![origin(9)] };
     let first = sent(&sender.apply(&[batch(9, 1, 5)]))[0].1.clone();
     sender.round();

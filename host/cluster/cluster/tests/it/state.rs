@@ -158,7 +158,8 @@ fn a_transfer_goes_on_with_another_sender_and_after_a_restart() {
     assert_eq!((link, &from[..], &vectors), (2, &b"k"[..], &needs));
 
     let mut node = Node::new(1, Config::default());
-    let (own, transfer) = (vector(&[(2, 5)]), Some(place("m", false)));
+    let own = vector(&[(2, 5)]);
+    let transfer = Some(place("m", false));
     node.step(Event::Start { vector: own, transfer, has_peers: true });
     let (link, _, from, vectors) = asked(&node.ready(1, 2, &[(2, 5)])).unwrap();
     assert_eq!((link, &from[..], vectors), (1, &b"m"[..], needs));

@@ -74,8 +74,8 @@ impl Rows {
         {
             return Ok(vec![(field, Progress::decode(value).ok())]);
         }
-        let (mut fields, mut rest) =
-            (Vec::new(), Some(Range { from: NODE_FIELD.into(), to: None, back: false }));
+        let mut fields = Vec::new();
+        let mut rest = Some(Range { from: NODE_FIELD.into(), to: None, back: false });
         while let Some(range) = rest {
             let page = draft.map_entries(&self.key, &range, 64)?;
             fields.extend(page.items.into_iter().map(|(field, value)| (field, Progress::decode(value).ok())));
@@ -113,7 +113,9 @@ impl Rows {
         let (home, progress) = match current.max_by_key(|(node, progress)| (progress.round, *node)) {
             Some((node, progress)) => (node, progress.clone()),
             None => {
-                let (token, time_ms, error) = (job.token, job.due_ms, String::new());
+                let token = job.token;
+                let time_ms = job.due_ms;
+                let error = String::new();
                 (job.home, Progress { token, round: 0, attempt: 0, state: State::Waiting, time_ms, error })
             }
         };

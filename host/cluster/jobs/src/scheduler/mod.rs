@@ -236,8 +236,8 @@ impl Scheduler {
     fn plan(&mut self) {
         let mut work = Work { node: self.config.node, now_ms: self.now.wall_ms, ..Work::default() };
         self.plan_reads(&mut work);
-        let (is_behind, may_run) =
-            (self.is_behind(), !self.facts.is_held_by_restore() && !self.facts.cannot_write);
+        let is_behind = self.is_behind();
+        let may_run = !self.facts.is_held_by_restore() && !self.facts.cannot_write;
         if is_behind || !may_run {
             // What this node knows about the members may be out of date when it returns.
             self.queues.values_mut().for_each(|queue| queue.missing.clear());

@@ -65,7 +65,9 @@ impl Scheduler {
             Edit::Wrote(summary, progress, public_id) => {
                 job = Some(summary);
                 if progress.state == State::Failed {
-                    let (name, attempts, error) = (name.clone(), progress.attempt, progress.error);
+                    let name = name.clone();
+                    let attempts = progress.attempt;
+                    let error = progress.error;
                     self.queue(&name.queue).counters.gave_up += u64::from(is_begin);
                     let id = public_id.unwrap_or(name.id);
                     self.effects.push(Effect::Report(Report::Failed { name, id, attempts, error }));

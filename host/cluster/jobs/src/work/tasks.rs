@@ -81,7 +81,9 @@ impl Work {
             findings.pauses.insert(name.queue.clone(), true);
             return Ok(Edit::None);
         }
-        let (job, old, config) = (&stored.job, &stored.progress, &rules.config);
+        let job = &stored.job;
+        let old = &stored.progress;
+        let config = &rules.config;
         let need = Need { copies: config.copies, majority: job.needs_majority && self.has_voters };
         if self
             .confirmed
@@ -91,7 +93,8 @@ impl Work {
             return Ok(Edit::Unconfirmed(need, stored.batch));
         }
         if job.is_occurrence {
-            let (queue, after_ms) = ((&name.queue, rules), self.now_ms.max(job.due_ms));
+            let queue = (&name.queue, rules);
+            let after_ms = self.now_ms.max(job.due_ms);
             findings.added.extend(occurrence::add_next(
                 draft,
                 queue,

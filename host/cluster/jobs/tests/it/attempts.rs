@@ -58,7 +58,8 @@ fn delayed_jobs_cause_no_work_and_due_ones_start_in_one_batch() {
     let jobs = Vec::from_iter((0..3000).map(|number| node.job("", HOUR + number / 4, "{}")));
     node.turn(|draft, now| jobs.iter().try_for_each(|job| numax_jobs::enqueue(draft, job, now).map(drop)));
     node.restart();
-    let (works, peer) = (node.works, Node::new(2, QueueConfig::default()));
+    let works = node.works;
+    let peer = Node::new(2, QueueConfig::default());
     node.meet(&peer);
     node.set_facts(|facts| facts.peers.clear());
     assert_eq!((node.scheduler.wake(), node.counts()), (HOUR, [3000, 0, 0]));

@@ -16,7 +16,9 @@ fn one_node_takes_over_the_due_jobs_of_a_home_that_cannot_run_them() {
         |home| home.step(Event::Module("shop".to_owned(), Default::default())),
     ];
     for reason in reasons {
-        let (mut home, mut b, mut c) = (node(1), node(2), node(3));
+        let mut home = node(1);
+        let mut b = node(2);
+        let mut c = node(3);
         b.meet(&c);
         c.meet(&b);
         home.enqueue("", 1, "due");
@@ -40,7 +42,8 @@ fn one_node_takes_over_the_due_jobs_of_a_home_that_cannot_run_them() {
 
 #[test]
 fn a_node_without_a_majority_runs_only_its_new_jobs_until_it_has_caught_up() {
-    let (mut a, b) = (node(1), node(2));
+    let mut a = node(1);
+    let b = node(2);
     a.meet(&b);
     a.set_facts(|facts| facts.majority = Some(true));
     // This job is new while the node catches up for the first time, and old afterwards.
@@ -69,7 +72,8 @@ fn a_restarted_node_waits_for_its_peers_for_ten_seconds() {
 
 #[test]
 fn a_clock_that_is_two_hours_behind_delays_only_delayed_jobs() {
-    let (mut slow, mut fast) = (node(1), node(2));
+    let mut slow = node(1);
+    let mut fast = node(2);
     fast.now.wall_ms += 2 * HOUR;
     slow.meet(&fast);
     for (delay_ms, payload) in [(0, "now"), (1, "delayed")] {
@@ -88,7 +92,8 @@ fn a_clock_that_is_two_hours_behind_delays_only_delayed_jobs() {
 
 #[test]
 fn a_node_that_can_write_again_runs_only_its_new_jobs_until_it_has_caught_up() {
-    let (mut home, mut heir) = (node(1), node(2));
+    let mut home = node(1);
+    let mut heir = node(2);
     // The node is behind while it enqueues the jobs, so they count as new until its disk is full.
     home.facts.is_behind = true;
     home.restart();
@@ -120,7 +125,9 @@ fn a_node_that_can_write_again_runs_only_its_new_jobs_until_it_has_caught_up() {
 
 #[test]
 fn a_node_that_is_new_to_jobs_neither_runs_restored_jobs_nor_ends_their_pause() {
-    let (mut restored, mut new, mut other) = (node(1), node(2), node(3));
+    let mut restored = node(1);
+    let mut new = node(2);
+    let mut other = node(3);
     restored.set_facts(|facts| facts.is_restored = true);
     restored.enqueue("", 0, "{}");
     for node in [&mut new, &mut other] {

@@ -5,7 +5,8 @@ use numax_jobs::{NewJob, QueueConfig, cancel, enqueue};
 use super::node::{HOUR, Node, keyed};
 
 fn pair() -> (Node, Node) {
-    let (mut a, mut b) = (Node::new(1, QueueConfig::default()), Node::new(2, QueueConfig::default()));
+    let mut a = Node::new(1, QueueConfig::default());
+    let mut b = Node::new(2, QueueConfig::default());
     a.meet(&b);
     b.meet(&a);
     (a, b)
@@ -49,7 +50,8 @@ fn a_moved_job_survives_the_end_of_the_old_one() {
         let (mut a, mut b) = pair();
         a.enqueue("k", 0, "old");
         b.pull(&a);
-        let (old, new) = (a.one_after(0), NewJob { home: a.replica.node(), ..b.job("k", HOUR, "new") });
+        let old = a.one_after(0);
+        let new = NewJob { home: a.replica.node(), ..b.job("k", HOUR, "new") };
         assert!(b.turn(|draft, now| Ok(cancel(draft, &new.name)? && enqueue(draft, &new, now)?)));
         if !is_concurrent {
             a.pull(&b);

@@ -54,7 +54,8 @@ fn a_changed_schedule_replaces_its_occurrence_unless_that_is_due() {
 #[test]
 fn a_queue_that_every_node_has_dropped_loses_only_its_occurrence() {
     let dropped = || Event::Module("shop".to_owned(), Default::default());
-    let (mut home, mut peer) = (Node::new(1, config("0 * * * *")), Node::new(2, QueueConfig::default()));
+    let mut home = Node::new(1, config("0 * * * *"));
+    let mut peer = Node::new(2, QueueConfig::default());
     home.enqueue("", HOUR, "{}");
     home.step(Event::Stopped("shop".to_owned()));
     assert_eq!(home.counts(), [2, 0, 0]);
@@ -70,7 +71,8 @@ fn a_queue_that_every_node_has_dropped_loses_only_its_occurrence() {
 
 #[test]
 fn clocks_two_hours_apart_repeat_no_occurrence() {
-    let (mut slow, mut fast) = (Node::new(1, config("0 * * * *")), Node::new(2, config("0 * * * *")));
+    let mut slow = Node::new(1, config("0 * * * *"));
+    let mut fast = Node::new(2, config("0 * * * *"));
     fast.now.wall_ms += 2 * HOUR;
     slow.meet(&fast);
     fast.meet(&slow);

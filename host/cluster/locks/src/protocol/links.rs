@@ -35,7 +35,8 @@ impl Locks {
 
     /// Forwards a new message. Returns it if it is for this node.
     pub(super) fn receive(&mut self, peer: NodeId, mut message: Message) -> Option<Message> {
-        let (id, links) = ((message.from, message.number), &mut self.links);
+        let id = (message.from, message.number);
+        let links = &mut self.links;
         if message.from.node == self.node || !links.seen.insert(id) {
             return None;
         }
@@ -53,7 +54,8 @@ impl Locks {
     }
 
     fn forward(&mut self, message: &Message, came_from: NodeId) {
-        let (body, linked) = (message.encode(), message.to.filter(|to| self.links.peers.contains(to)));
+        let body = message.encode();
+        let linked = message.to.filter(|to| self.links.peers.contains(to));
         let peers = self.links.peers.iter().copied().filter(|peer| match linked {
             Some(to) => *peer == to,
             None => *peer != came_from && *peer != message.from.node,

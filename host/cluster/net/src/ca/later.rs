@@ -35,7 +35,8 @@ impl Authority {
         let issued_at =
             UnixTime::since_unix_epoch(info.not_before.duration_since(UNIX_EPOCH).unwrap_or_default());
         verify_chain(Role::Acceptor, &Arc::new(roots), &old, &[], issued_at).map_err(|refusal| {
-            let (path, authority) = (path.to_owned(), self.dir.join(CA_CERTIFICATE));
+            let path = path.to_owned();
+            let authority = self.dir.join(CA_CERTIFICATE);
             IdentityError::NotTrusted { path, authority, detail: refusal.to_string() }
         })?;
         let key = ParsedCertificate::try_from(&old).map_err(IdentityError::crypto)?.subject_public_key_info();

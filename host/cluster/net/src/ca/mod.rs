@@ -116,7 +116,8 @@ impl Authority {
         let hint = "pass the folder of the cluster's authority with --ca, on the machine that has it; for a new cluster, \
             create an authority with `numax ca init`";
         let missing = |path: &Path| IdentityError::Missing { path: path.to_owned(), hint };
-        let (certificate_path, key_path) = (dir.join(CA_CERTIFICATE), dir.join(CA_KEY));
+        let certificate_path = dir.join(CA_CERTIFICATE);
+        let key_path = dir.join(CA_KEY);
         let certificate = files::read(&certificate_path)?.ok_or_else(|| missing(&certificate_path))?;
         let key = read_key(&key_path)?.ok_or_else(|| missing(&key_path))?;
         let pair = KeyPair::from_pkcs8_pem_and_sign_algo(&key, &PKCS_ECDSA_P256_SHA256)

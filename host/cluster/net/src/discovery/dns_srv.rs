@@ -54,7 +54,9 @@ impl DnsSrvDiscovery {
     async fn look_up(&mut self) -> Result<Found, NetError> {
         let resolver = self.resolver()?;
         let records = resolver.srv_lookup(self.name.clone()).await?;
-        let (mut found, mut hosts, mut unanswered) = (Found::default(), JoinSet::new(), None);
+        let mut found = Found::default();
+        let mut hosts = JoinSet::new();
+        let mut unanswered = None;
         let mut answers = records.answers().iter().take(MAX_PEERS).filter_map(|record| match &record.data {
             RData::SRV(srv) if !srv.target.is_root() && srv.port != 0 => Some(srv.clone()),
             _ => None,

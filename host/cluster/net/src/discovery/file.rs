@@ -22,7 +22,8 @@ impl PeerDiscovery for FileWatchDiscovery {
     }
 
     async fn discover(&mut self) -> Result<Found, DiscoveryError> {
-        let (path, name) = (self.0.clone(), self.0.display());
+        let path = self.0.clone();
+        let name = self.0.display();
         let read = tokio::task::spawn_blocking(move || files::read(&path).map_err(|e| e.to_string())).await;
         let text = read.map_err(|e| e.to_string()).flatten().map_err(DiscoveryError)?;
         let text = text.ok_or_else(|| DiscoveryError(format!("{name} does not exist")))?;

@@ -110,7 +110,8 @@ fn read(service: &ResolvedService, own: &Announcement, found: &mut Found) -> Opt
     let txt = |key| service.get_property_val_str(key);
     let node = txt("node")?.parse::<NodeId>().ok().filter(|node| *node != own.node)?;
     if txt("cluster")? != hex::encode(own.cluster_id) {
-        let (theirs, ours) = (txt("name")?.parse::<ClusterName>().ok()?, &own.cluster);
+        let theirs = txt("name")?.parse::<ClusterName>().ok()?;
+        let ours = &own.cluster;
         let authority = if theirs == *ours { " under another authority" } else { "" };
         found
             .left_out

@@ -46,10 +46,13 @@ pub(super) async fn once(shared: &Arc<Shared>, target: &PeerAddr) -> Option<Node
     };
     // A name may stand for several nodes, so all its addresses are dialled. Each gets a head start and not its whole time:
     // `localhost` is often `::1` first, where nobody is.
-    let (mut attempts, mut problems, mut answered) = (JoinSet::new(), Vec::new(), None);
+    let mut attempts = JoinSet::new();
+    let mut problems = Vec::new();
+    let mut answered = None;
     loop {
         if let Some(addr) = addresses.next() {
-            let (shared, target) = (Arc::clone(shared), target.clone());
+            let shared = Arc::clone(shared);
+            let target = target.clone();
             attempts.spawn(async move { (addr, connect(&shared, &target, addr).await) });
         }
         match timeout(shared.config.transport.head_start, attempts.join_next()).await {

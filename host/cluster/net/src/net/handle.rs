@@ -49,7 +49,8 @@ impl Net {
         reloader.as_mut().map(Reloader::start).transpose()?;
         let tls = TlsConfig::new(trust.clone());
         let transport = Arc::new(Race::new(&tls, config.listen, &config.transport, config.timing.handshake)?);
-        let (stopping, over) = (CancellationToken::new(), CancellationToken::new());
+        let stopping = CancellationToken::new();
+        let over = CancellationToken::new();
         let (sender, receiver) = events::channel(config.receive_queue_bytes, stopping.clone(), over.clone());
         // Without randomness the time still differs from that of the process before.
         let instance = SysRng.try_next_u64().unwrap_or_else(|_| {

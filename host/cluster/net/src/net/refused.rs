@@ -35,7 +35,9 @@ mod tests {
 
     #[test]
     fn pauses_double_up_to_the_longest() {
-        let (refused, address, start) = (Refused::default(), "there:1".parse().unwrap(), Instant::now());
+        let refused = Refused::default();
+        let address = "there:1".parse().unwrap();
+        let start = Instant::now();
         let mut dials = Vec::new();
         for (second, now) in (0..100).map(|second| (second, start + Duration::from_secs(second))) {
             if !refused.pauses(&address, now) {

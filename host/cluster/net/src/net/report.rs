@@ -244,7 +244,8 @@ mod tests {
 
     #[test]
     fn the_same_failure_is_reported_once_and_then_at_intervals_with_its_count() {
-        let (reporter, start) = (Reporter::new(Duration::from_secs(60)), Instant::now());
+        let reporter = Reporter::new(Duration::from_secs(60));
+        let start = Instant::now();
         let expired = || Problem::Refused(Refusal::Expired);
         assert!(reporter.admit(report(1, 1, expired()), start).is_some());
         for port in 2..10 {
@@ -260,7 +261,8 @@ mod tests {
 
     #[test]
     fn a_flood_of_strangers_stays_within_bounds() {
-        let (reporter, now) = (Reporter::new(Duration::from_secs(60)), Instant::now());
+        let reporter = Reporter::new(Duration::from_secs(60));
+        let now = Instant::now();
         let mut reports = 0;
         for n in 0..10_000u32 {
             let [_, b, c, d] = n.to_be_bytes();

@@ -98,7 +98,8 @@ impl Shared {
     ) -> Self {
         let reporter = Reporter::new(config.timing.report_again);
         let own = config.credentials.node_id();
-        let (tasks, table) = (TaskTracker::new(), Mutex::default());
+        let tasks = TaskTracker::new();
+        let table = Mutex::default();
         let contacts = Contacts::default();
         Self {
             own,
@@ -249,7 +250,8 @@ impl Shared {
 
     /// The same for a problem that is no peer's; whether it was reported.
     pub(super) fn report_local(&self, subject: &str, problem: Problem) -> bool {
-        let (direction, target) = (Direction::Local, subject.to_owned());
+        let direction = Direction::Local;
+        let target = subject.to_owned();
         self.admit(Report { direction, target, addr: None, peer: None, problem, repeats: 0 })
     }
 

@@ -58,7 +58,8 @@ mod tests {
     #[test]
     fn simultaneous_dials_end_alike_on_both_sides_in_any_order() {
         let now = Instant::now();
-        let (small, large) = (facts(1, 7, now), facts(2, 7, now));
+        let small = facts(1, 7, now);
+        let large = facts(2, 7, now);
         for order in [[small, large], [large, small]] {
             let mut link = None;
             for new in order {

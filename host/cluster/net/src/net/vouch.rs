@@ -35,7 +35,8 @@ const LAST_SECOND: Duration = Duration::from_secs(1);
 
 /// Waits until the peer is trusted no more. The reason is worded for both ends.
 pub(super) async fn until_distrusted(shared: &Shared, link: &Link) -> Closed {
-    let (mut trust, mut valid_until) = (shared.trust.subscribe(), link.valid_until.subscribe());
+    let mut trust = shared.trust.subscribe();
+    let mut valid_until = link.valid_until.subscribe();
     loop {
         if let Err(refusal) = trust.borrow_and_update().lets_in(link.peer) {
             return Closed::here(CloseCode::REFUSED, refusal.to_string());
@@ -62,7 +63,8 @@ pub(super) async fn until_distrusted(shared: &Shared, link: &Link) -> Closed {
 pub(super) async fn tell(shared: Arc<Shared>, mut speaker: Speaker) -> std::io::Result<()> {
     let mut trust = shared.trust.subscribe();
     // A certificate may have been renewed since the handshake, so only the one of the start is certainly known.
-    let (mut shown, mut told) = (shared.config.credentials.clone(), Arc::default());
+    let mut shown = shared.config.credentials.clone();
+    let mut told = Arc::default();
     loop {
         let now = trust.borrow_and_update().clone();
         let news = now.revoked.without(&told);

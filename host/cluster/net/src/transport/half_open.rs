@@ -60,7 +60,8 @@ impl HalfOpen {
             displaced.cancel();
         }
         counts.next += 1;
-        let (number, displaced) = (counts.next, CancellationToken::new());
+        let number = counts.next;
+        let displaced = CancellationToken::new();
         counts.open.insert(number, (ip, displaced.clone()));
         Some(HalfOpenPermit { number, displaced, counts: Arc::clone(&self.counts) })
     }
@@ -105,7 +106,8 @@ mod tests {
     #[test]
     fn two_addresses_cannot_keep_a_third_out() {
         let half_open = HalfOpen::new(8);
-        let (a, b) = (IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 2]));
+        let a = IpAddr::from([10, 0, 0, 1]);
+        let b = IpAddr::from([10, 0, 0, 2]);
         let of_a: Vec<_> = std::iter::from_fn(|| half_open.enter(a)).collect();
         assert_eq!(of_a.len(), 4);
         let of_b: Vec<_> = std::iter::from_fn(|| half_open.enter(b)).collect();

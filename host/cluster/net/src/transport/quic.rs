@@ -85,7 +85,8 @@ impl QuicTransport {
         };
         let half_open = HalfOpen::new(settings.half_open);
         let local_addr = server.as_ref().and_then(|bound| bound.endpoint.local_addr().ok());
-        let (server, client) = (Mutex::new(server), Mutex::default());
+        let server = Mutex::new(server);
+        let client = Mutex::default();
         Ok(Self { tls, settings: transport, local_addr, server, client, half_open, base })
     }
 

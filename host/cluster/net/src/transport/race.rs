@@ -57,7 +57,8 @@ impl Race {
                 Err(NetError::Bind { source, .. })
                     if source.kind() == io::ErrorKind::AddrInUse && draws.next().is_some() => {}
                 quic => {
-                    let (quic, tcp) = (quic?.map(|it| Arc::new(it) as _), tcp.map(|it| Arc::new(it) as _));
+                    let quic = quic?.map(|it| Arc::new(it) as _);
+                    let tcp = tcp.map(|it| Arc::new(it) as _);
                     return Ok(Self {
                         quic,
                         tcp,
@@ -110,7 +111,9 @@ impl Transport for Race {
             order.reverse();
         }
         let mut waiting = order.into_iter().filter_map(|(protocol, transport)| Some((protocol, transport?)));
-        let (mut attempts, mut failures, mut refusal) = (Attempts::new(), Vec::new(), None);
+        let mut attempts = Attempts::new();
+        let mut failures = Vec::new();
+        let mut refusal = None;
         loop {
             if let Some((protocol, transport)) = waiting.next() {
                 let limit = self.limit;

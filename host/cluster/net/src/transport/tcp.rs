@@ -60,7 +60,8 @@ impl TcpTransport {
         let bind =
             |addr| bind(addr).map_err(|source| NetError::Bind { addr, protocol: Protocol::Tcp, source });
         let listener = listen.map(bind).transpose()?;
-        let (closing, tasks) = (CancellationToken::new(), TaskTracker::new());
+        let closing = CancellationToken::new();
+        let tasks = TaskTracker::new();
         Ok(Self {
             context: Context { tls, settings: settings.clone(), closing, tasks },
             local_addr: listener.as_ref().and_then(|listener| listener.local_addr().ok()),

@@ -25,7 +25,8 @@ impl Reloader {
     /// None for credentials that come from no files.
     pub(crate) fn new(trust: &LiveTrust) -> Option<Self> {
         let (datastore, tls) = trust.borrow().credentials.source()?.clone();
-        let (trust, saved) = (trust.clone(), Arc::default());
+        let trust = trust.clone();
+        let saved = Arc::default();
         Some(Self { trust, datastore, tls, certificate: None, saved, has_saved_notice: false })
     }
 
@@ -101,8 +102,8 @@ impl Reloader {
         if text.is_none() || text == self.certificate {
             return Ok(());
         }
-        let (old, new) =
-            (self.trust.borrow().credentials.clone(), Credentials::from_files(&self.datastore, &self.tls)?);
+        let old = self.trust.borrow().credentials.clone();
+        let new = Credentials::from_files(&self.datastore, &self.tls)?;
         if (new.node_id(), new.authority_id()) != (old.node_id(), old.authority_id()) {
             return Err(IdentityError::NeedsRestart { path });
         }

@@ -55,8 +55,10 @@ mod tests {
 
     #[test]
     fn a_retirement_is_valid_for_one_node_and_one_authority() {
-        let (authority, other) = (KeyPair::generate().unwrap(), KeyPair::generate().unwrap());
-        let (node, bystander) = (NodeId([1; 32]), NodeId([2; 32]));
+        let authority = KeyPair::generate().unwrap();
+        let other = KeyPair::generate().unwrap();
+        let node = NodeId([1; 32]);
+        let bystander = NodeId([2; 32]);
         let is_valid =
             |node, text: &str| Retirement::verified(node, text, authority.public_key_raw()).is_some();
         let retirement = |node, key| Retirement::signed(node, key).unwrap().to_string();

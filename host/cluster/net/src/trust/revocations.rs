@@ -52,7 +52,8 @@ impl Revocations {
     /// The revocations in a text that are not known here, and the first line that is none.
     pub(crate) fn news_in(&self, text: &str, authority_key: &[u8]) -> (Self, Result<(), (usize, String)>) {
         let key = UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, authority_key);
-        let (mut news, mut bad) = (Self::default(), Vec::new());
+        let mut news = Self::default();
+        let mut bad = Vec::new();
         for (number, line) in files::lines(text) {
             let entry = line
                 .split_once(' ')

@@ -35,7 +35,8 @@ pub fn stored_revocations(
     datastore: &Path,
     credentials: Option<&Credentials>,
 ) -> Result<BTreeMap<String, List>, IdentityError> {
-    let (folder, mut lists) = (datastore.join(FOLDER), BTreeMap::new());
+    let folder = datastore.join(FOLDER);
+    let mut lists = BTreeMap::new();
     for entry in fs::read_dir(&folder).into_iter().flatten().flatten() {
         let name = entry.file_name();
         let authority = name.to_str().and_then(|name| name.strip_prefix(PREFIX)?.strip_suffix(".txt"));
@@ -78,7 +79,8 @@ fn add(datastore: &Path, authority: &str, mut list: List) -> Result<(), Identity
     if list.is_empty() {
         return Ok(());
     }
-    let (_lock, path) = (files::lock(&datastore.join(FOLDER))?, known_file(datastore, authority));
+    let _lock = files::lock(&datastore.join(FOLDER))?;
+    let path = known_file(datastore, authority);
     list.extend(parse(&files::read(&path)?.unwrap_or_default()));
     let text: String = list.iter().flat_map(|(node, signature)| [node, " ", signature, "\n"]).collect();
     files::write(&path, text.as_bytes(), false)

@@ -25,7 +25,8 @@ fn replace(path: &Path, text: &str) {
 #[tokio::test]
 async fn a_file_is_followed_through_bad_lines_renames_and_its_absence() {
     let cluster = Cluster::new();
-    let (mut node, file) = (cluster.start("node"), cluster.datastore("peers"));
+    let mut node = cluster.start("node");
+    let file = cluster.datastore("peers");
     replace(&file, &format!("# ours\na:1 # first\nnonsense\n\n127.0.0.1:2\n{}@b:3\n", node.id()));
     node.net.discover(Box::new(FileWatchDiscovery(file.clone())));
     let said = node.says("discovery by file: left out").await;
@@ -53,7 +54,8 @@ async fn itself_and_another_cluster_are_reported_once() {
     let other = Node::start(NetConfig { cluster: "other".parse().unwrap(), ..cluster.config("other") });
     let mut config = cluster.config("node");
     (config.timing.report_again, config.timing.handshake) = (Duration::ZERO, crate::support::LONG);
-    let (mut node, member) = (Node::start(config), cluster.start("member"));
+    let mut node = Node::start(config);
+    let member = cluster.start("member");
     node.net.discover(Box::new(BootstrapGossipDiscovery(vec![node.at(), other.at(), member.at()])));
     contacts(&mut node).await;
     for (address, text) in [(node.at(), "this node's own"), (other.at(), "cluster `other`")] {

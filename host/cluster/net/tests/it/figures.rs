@@ -45,7 +45,8 @@ async fn measure(protocol: Protocol) {
     );
 
     for (size, count) in [(100, 300_000), (1_000, 200_000), (64 * 1024, 8_000), (1024 * 1024, 500)] {
-        let (net, frame) = (client.net.clone(), Bytes::from(vec![1; size]));
+        let net = client.net.clone();
+        let frame = Bytes::from(vec![1; size]);
         let start = Instant::now();
         let sender = tokio::spawn(async move {
             for _ in 0..count {
@@ -57,11 +58,13 @@ async fn measure(protocol: Protocol) {
         }
         let seconds = start.elapsed().as_secs_f64();
         sender.await.unwrap();
-        let (frames, bytes) = (f64::from(count) / seconds, f64::from(count) * size as f64 / seconds / 1e6);
+        let frames = f64::from(count) / seconds;
+        let bytes = f64::from(count) * size as f64 / seconds / 1e6;
         println!("{size} B: {frames:.0} frames/s, {bytes:.0} MB/s");
     }
 
-    let (mut linked, mut ended) = (Duration::ZERO, Duration::ZERO);
+    let mut linked = Duration::ZERO;
+    let mut ended = Duration::ZERO;
     let config = cluster.config("second");
     for _ in 0..50 {
         let start = Instant::now();

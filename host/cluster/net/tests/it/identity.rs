@@ -79,7 +79,8 @@ fn what_a_crash_left_behind_does_not_become_a_key() {
 #[test]
 fn an_authority_issues_for_a_datastores_own_key() {
     let dir = TempDir::new().unwrap();
-    let (ca_dir, data) = (dir.path().join("ca"), dir.path().join("data"));
+    let ca_dir = dir.path().join("ca");
+    let data = dir.path().join("data");
     let authority = ca::init(&ca_dir, &CaOptions::default()).unwrap();
     assert_eq!(mode(&ca_dir.join(ca::CA_KEY)), 0o600);
     assert!(matches!(ca::init(&ca_dir, &CaOptions::default()), Err(IdentityError::Exists { .. })));
@@ -190,7 +191,8 @@ fn a_new_datastore_adopts_the_operators_key() {
 #[test]
 fn an_authoritys_files_must_belong_together() {
     let dir = TempDir::new().unwrap();
-    let (a, b) = (dir.path().join("a"), dir.path().join("b"));
+    let a = dir.path().join("a");
+    let b = dir.path().join("b");
     ca::init(&a, &CaOptions::default()).unwrap();
     ca::init(&b, &CaOptions::default()).unwrap();
     fs::copy(b.join(ca::CA_CERTIFICATE), a.join(ca::CA_CERTIFICATE)).unwrap();

@@ -55,7 +55,8 @@ async fn a_node_that_joined_has_all_it_needs() {
 
 #[tokio::test]
 async fn tokens_that_are_wrong_used_expired_or_foreign() {
-    let (cluster, foreign) = (Cluster::new(), Cluster::new());
+    let cluster = Cluster::new();
+    let foreign = Cluster::new();
     let (address, tokens) = invite(&cluster, DAY, &[]).await;
     let (over, expired) = invite(&cluster, Duration::ZERO, &[]).await;
     let (elsewhere, foreign_tokens) = invite(&foreign, DAY, &[]).await;

@@ -30,7 +30,8 @@ async fn assert_advises(node: &mut Node, finding: &str) {
 
 /// A node that has the address in its settings, and has dialled it once.
 async fn dial(cluster: &Cluster, listener: &TcpListener) -> Node {
-    let (mut node, address) = (cluster.start("new"), listener.local_addr().unwrap());
+    let mut node = cluster.start("new");
+    let address = listener.local_addr().unwrap();
     node.net.discover(Box::new(StaticDiscovery(vec![address.into()])));
     node.wait(|event| matches!(event, numax_net::NetEvent::Contacts(_)).then_some(())).await;
     node.net.try_peer([address.into()]);
@@ -73,10 +74,12 @@ async fn other_programs_are_not_taken_for_numax_0_1() {
 
 #[tokio::test]
 async fn numax_0_1_with_tls_is_named_whichever_authority_it_has() {
-    let (cluster, foreign) = (Cluster::over(Protocol::Tcp), Cluster::new());
+    let cluster = Cluster::over(Protocol::Tcp);
+    let foreign = Cluster::new();
     for authority in [&cluster, &foreign] {
         authority.credentials("old");
-        let (old, mut server) = (authority.datastore("old"), cluster.start("server"));
+        let old = authority.datastore("old");
+        let mut server = cluster.start("server");
         assert!(Rogue::with(&old, &old).speaking(b"").dial_tcp(server.addr(), &TLS13).await.is_err());
         assert_advises(&mut server, "numax 0.1 with TLS").await;
     }
@@ -84,7 +87,8 @@ async fn numax_0_1_with_tls_is_named_whichever_authority_it_has() {
 
 #[tokio::test]
 async fn a_dial_that_numax_0_1_ends_names_it() {
-    let (cluster, listener) = (Cluster::over(Protocol::Tcp), TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let cluster = Cluster::over(Protocol::Tcp);
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut node = dial(&cluster, &listener).await;
     let (mut old, _) = listener.accept().await.unwrap();
     assert!(old.read_u32().await.unwrap() > MAX_MESSAGE);
@@ -94,9 +98,11 @@ async fn a_dial_that_numax_0_1_ends_names_it() {
 
 #[tokio::test]
 async fn a_dial_to_numax_0_1_with_tls_names_it() {
-    let (cluster, listener) = (Cluster::over(Protocol::Tcp), TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let cluster = Cluster::over(Protocol::Tcp);
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     cluster.credentials("old");
-    let (old, mut node) = (cluster.datastore("old"), dial(&cluster, &listener).await);
+    let old = cluster.datastore("old");
+    let mut node = dial(&cluster, &listener).await;
     let (stream, _) = listener.accept().await.unwrap();
     let _connection = Rogue::with(&old, &old).speaking(b"").accept_tcp(stream).await;
     assert_advises(&mut node, "numax 0.1 with TLS").await;

@@ -138,7 +138,8 @@ async fn agree(a: &mut Node, b: &mut Node) {
 async fn simultaneous_dials_leave_one_link() {
     let cluster = Cluster::new();
     for round in 0..10 {
-        let (mut a, mut b) = (cluster.start("a"), cluster.start("b"));
+        let mut a = cluster.start("a");
+        let mut b = cluster.start("b");
         a.keep(if round % 2 == 0 { b.at_id() } else { b.at() });
         b.keep(if round % 2 == 0 { a.at() } else { a.at_id() });
         agree(&mut a, &mut b).await;

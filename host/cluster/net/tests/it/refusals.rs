@@ -46,7 +46,8 @@ async fn rogue_dials(rogue: Rogue, server: &Node) -> SocketAddr {
 
 #[tokio::test]
 async fn a_certificate_of_a_foreign_authority() {
-    let (cluster, foreign) = (Cluster::new(), Cluster::new());
+    let cluster = Cluster::new();
+    let foreign = Cluster::new();
     let mut server = cluster.start("server");
     foreign.credentials("stranger");
     let stranger = foreign.datastore("stranger");
@@ -106,10 +107,12 @@ async fn dialling(cluster: &Cluster, rogue: Rogue) -> (SocketAddr, Report) {
 
 #[tokio::test]
 async fn rogues_that_listen_are_found_out_by_the_dialler() {
-    let (cluster, foreign) = (Cluster::new(), Cluster::new());
+    let cluster = Cluster::new();
+    let foreign = Cluster::new();
     foreign.credentials("stranger");
     cluster.credentials("victim");
-    let (stranger, late) = (foreign.datastore("stranger"), cluster.datastore("late"));
+    let stranger = foreign.datastore("stranger");
+    let late = cluster.datastore("late");
     issue_expired(&cluster.ca(), &late);
     for (rogue, reason) in [
         (Rogue::with(&stranger, &stranger), Refusal::UntrustedAuthority),
@@ -126,7 +129,8 @@ async fn rogues_that_listen_are_found_out_by_the_dialler() {
 #[tokio::test]
 async fn another_node_than_the_expected_one() {
     let cluster = Cluster::new();
-    let (mut server, other) = (cluster.start("server"), cluster.start("other"));
+    let mut server = cluster.start("server");
+    let other = cluster.start("other");
     let wrong = PeerAddr { node: Some(other.id()), ..server.at() };
     let mut dialer = cluster.dialer("dialer", &[wrong]);
     let report = dialer.report().await;
@@ -270,7 +274,8 @@ async fn half_a_frame_ends_a_link_and_silence_between_frames_does_not() {
     let slow = cluster.datastore("slow");
     let (_endpoint, connection) = Rogue::with(&slow, &slow).dial(server.addr()).await;
     let connection = connection.unwrap();
-    let (mut ready, mut ops) = (connection.open_uni().await.unwrap(), connection.open_uni().await.unwrap());
+    let mut ready = connection.open_uni().await.unwrap();
+    let mut ops = connection.open_uni().await.unwrap();
     ready.write_all(READY).await.unwrap();
     ops.write_all(&[1]).await.unwrap();
     server.up().await;

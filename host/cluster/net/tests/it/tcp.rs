@@ -50,7 +50,8 @@ async fn tcp_takes_over_where_udp_gets_no_answer_and_goes_first_from_then_on() {
 
     // Each QUIC handshake has a connection id of its own. A slow machine may let TCP's head start pass, but not every time.
     silent.set_nonblocking(true).unwrap();
-    let (mut handshakes, mut packet) = (BTreeSet::new(), [0; 2048]);
+    let mut handshakes = BTreeSet::new();
+    let mut packet = [0; 2048];
     for _ in 0..50 {
         let before = handshakes.len();
         client.net.dial(&server.at()).await;
@@ -75,11 +76,13 @@ async fn a_port_that_is_taken_for_tcp_is_named() {
 
 #[tokio::test]
 async fn rogues_are_refused_with_the_reason() {
-    let (cluster, foreign) = (Cluster::over(Protocol::Tcp), Cluster::new());
+    let cluster = Cluster::over(Protocol::Tcp);
+    let foreign = Cluster::new();
     cluster.credentials("member");
     foreign.credentials("stranger");
-    let (member, late, stranger) =
-        (cluster.datastore("member"), cluster.datastore("late"), foreign.datastore("stranger"));
+    let member = cluster.datastore("member");
+    let late = cluster.datastore("late");
+    let stranger = foreign.datastore("stranger");
     issue_expired(&cluster.ca(), &late);
     let certified = || Rogue::with(&member, &member);
     for (rogue, version, sends, what) in [
@@ -134,7 +137,8 @@ async fn members_are_served_during_a_flood() {
 
 #[tokio::test]
 async fn a_stranger_who_answers_over_udp_does_not_hide_the_node_on_tcp() {
-    let (cluster, foreign) = (Cluster::over(Protocol::Tcp), Cluster::over(Protocol::Quic));
+    let cluster = Cluster::over(Protocol::Tcp);
+    let foreign = Cluster::over(Protocol::Quic);
     let (server, _stranger) = loop {
         let server = cluster.start("server");
         if let Ok(stranger) =

@@ -23,7 +23,8 @@ over_both!(
 async fn clusters_of_two_names_say_which_two_met(cluster: Cluster) {
     let named =
         |name: &str| Node::start(NetConfig { cluster: name.parse().unwrap(), ..cluster.config(name) });
-    let (mut shop, mut blog) = (named("shop"), named("blog"));
+    let mut shop = named("shop");
+    let mut blog = named("blog");
     assert_ne!(shop.net.cluster_id(), blog.net.cluster_id());
     blog.keep(shop.at());
     for (node, text) in
@@ -47,7 +48,8 @@ fn a_datastore_keeps_the_first_name_that_it_gets() {
 
 async fn a_revocation_is_passed_on_ends_links_and_outlasts_a_restart(cluster: Cluster) {
     let mut hub = cluster.start("hub");
-    let (_told, mut lost) = (cluster.dialer("told", &[hub.at()]), cluster.dialer("lost", &[hub.at()]));
+    let _told = cluster.dialer("told", &[hub.at()]);
+    let mut lost = cluster.dialer("lost", &[hub.at()]);
     lost.up().await;
     let authority = Authority::open(&cluster.ca()).unwrap();
     authority.revoke(lost.id()).unwrap();
@@ -80,7 +82,8 @@ async fn a_revocation_is_passed_on_ends_links_and_outlasts_a_restart(cluster: Cl
 
 #[tokio::test]
 async fn only_the_authority_revokes() {
-    let (cluster, foreign) = (Cluster::new(), Cluster::new());
+    let cluster = Cluster::new();
+    let foreign = Cluster::new();
     let mut server = cluster.start("server");
     let victim = cluster.credentials("victim").node_id();
     let foreign_authority = Authority::open(&foreign.ca()).unwrap();
@@ -129,8 +132,8 @@ async fn a_renewed_certificate_counts_on_the_link_that_is_up(cluster: Cluster) {
     let mut server = cluster.start("server");
     let mut node = cluster.dialer("node", &[server.at()]);
     let (link, ..) = server.up().await;
-    let (authority, file) =
-        (Authority::open(&cluster.ca()).unwrap(), cluster.datastore("node/identity/cert.pem"));
+    let authority = Authority::open(&cluster.ca()).unwrap();
+    let file = cluster.datastore("node/identity/cert.pem");
     assert_eq!(authority.renew(&file, DAY * 29 + DAY / 2).unwrap().node, node.id());
     node.says("this node: its certificate expires within 30 days: renew it with `numax ca renew`").await;
     server.says(&format!("peer {}: its certificate expires within 30 days", node.id().short())).await;
@@ -147,7 +150,8 @@ async fn a_renewed_certificate_counts_on_the_link_that_is_up(cluster: Cluster) {
 
 #[test]
 fn an_ended_certificate_is_renewed_and_a_foreign_one_is_not() {
-    let (cluster, foreign) = (Cluster::new(), Cluster::new());
+    let cluster = Cluster::new();
+    let foreign = Cluster::new();
     issue_expired(&cluster.ca(), &cluster.datastore("late"));
     let file = cluster.datastore("late/identity/cert.pem");
     let error = Authority::open(&foreign.ca()).unwrap().renew(&file, DAY).unwrap_err();
@@ -159,7 +163,8 @@ fn an_ended_certificate_is_renewed_and_a_foreign_one_is_not() {
 #[tokio::test]
 async fn a_certificate_that_is_not_valid_yet() {
     let cluster = Cluster::new();
-    let (mut server, early) = (cluster.start("server"), cluster.datastore("early"));
+    let mut server = cluster.start("server");
+    let early = cluster.datastore("early");
     issue_for_a_day(&cluster.ca(), &early, SystemTime::now() + DAY);
     let _rogue = Rogue::with(&early, &early).dial(server.addr()).await;
     server.says("not valid yet: compare the clocks").await;

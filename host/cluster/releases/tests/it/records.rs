@@ -44,7 +44,8 @@ fn format_1_is_read_and_written() {
 #[test]
 fn no_changed_byte_and_no_prefix_is_accepted() {
     let signer = Signer::new();
-    let (trust, record) = (signer.trust(), signer.sign(statement(7, "a", &[])));
+    let trust = signer.trust();
+    let record = signer.sign(statement(7, "a", &[]));
     let bytes = record.text().as_bytes();
     assert_eq!(verify(&trust, bytes), Ok(record.id()));
     for at in 0..bytes.len() {
@@ -58,7 +59,8 @@ fn no_changed_byte_and_no_prefix_is_accepted() {
 
 #[test]
 fn each_refusal_has_its_reason() {
-    let (signer, stranger) = (Signer::new(), Signer::new());
+    let signer = Signer::new();
+    let stranger = Signer::new();
     let refusal = |text: &str| verify(&signer.trust(), text.as_bytes()).unwrap_err();
     let good = signer.sign(statement(1, "a", &[]));
     let signature = good.text().lines().nth(2).unwrap();

@@ -31,7 +31,9 @@ async fn has(replica: &Replica, content: &str) -> bool {
 
 #[tokio::test]
 async fn five_releases_stay_with_their_files_and_an_unchanged_file_is_written_once() {
-    let (replica, signer, mut records) = (replica(), Signer::new(), Vec::<Record>::new());
+    let replica = replica();
+    let signer = Signer::new();
+    let mut records = Vec::<Record>::new();
     for (number, component) in (1..).zip(["a", "b", "c", "d", "e", "f", "a"]) {
         let record = signer.sign(statement(number, component, &Vec::from_iter(records.last())));
         let written = publish(&replica, &record, files(component)).await.unwrap();
@@ -48,7 +50,9 @@ async fn five_releases_stay_with_their_files_and_an_unchanged_file_is_written_on
 
 #[tokio::test]
 async fn unverified_records_neither_win_nor_push_a_release_out() {
-    let (replica, signer, stranger) = (replica(), Signer::new(), Signer::new());
+    let replica = replica();
+    let signer = Signer::new();
+    let stranger = Signer::new();
     publish(&replica, &signer.sign(statement(1, "good", &[])), files("good")).await.unwrap();
     for number in 2..9 {
         publish(&replica, &stranger.sign(statement(number, "other", &[])), files("other")).await.unwrap();
@@ -63,8 +67,10 @@ async fn unverified_records_neither_win_nor_push_a_release_out() {
 
 #[tokio::test]
 async fn an_altered_file_counts_as_missing_and_is_stored_again() {
-    let (replica, signer) = (replica(), Signer::new());
-    let (record, stored) = (signer.sign(statement(1, "good", &[])), Files::of(&replica, "shop"));
+    let replica = replica();
+    let signer = Signer::new();
+    let record = signer.sign(statement(1, "good", &[]));
+    let stored = Files::of(&replica, "shop");
     publish(&replica, &record, files("good")).await.unwrap();
     let before = stored.fingerprint().await.unwrap();
     for content in ["good", record.text()] {

@@ -126,7 +126,8 @@ impl Swim {
     pub(super) fn seek(&mut self, fx: &mut Vec<Effect>) {
         self.backed_off.retain(|_, until| *until > self.now);
         fx.extend(self.table.forget(self.now).map(|node| Effect::Forgot { node }));
-        let (lost, unexplored) = (self.table.lost(&self.profile), self.unexplored());
+        let lost = self.table.lost(&self.profile);
+        let unexplored = self.unexplored();
         self.next_seek = if let Some(ReconnectDelays { initial_ms, max_ms }) = self.reconnect {
             let is_idle = lost.is_empty() && unexplored.is_empty();
             let doubled = if is_idle { 0 } else { self.reconnect_delay_ms.saturating_mul(2) };

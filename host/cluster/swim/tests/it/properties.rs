@@ -99,7 +99,8 @@ proptest! {
                 Event::LinkDown { peer } => { links.remove(peer); }
                 _ => {}
             }
-            let (mut fx, mut again) = (vec![], vec![]);
+            let mut fx = vec![];
+            let mut again = vec![];
             node.step(Millis(now), event.clone(), &mut fx);
             twin.step(Millis(now), event, &mut again);
             prop_assert_eq!(&fx, &again);

@@ -9,7 +9,9 @@ fn the_delay_doubles_up_to_its_limit() {
     let profile = Profile::new("one".to_owned(), vec!["n1".to_owned()], Default::default()).unwrap();
     let delays = ReconnectDelays { initial_ms: 200, max_ms: 5_000 };
     let mut swim = Swim::new(id(1), 0, profile, 1).with_reconnect_delays(Some(delays));
-    let (mut now, mut event, mut dials) = (Millis(0), Event::Contacts(vec!["n2".to_owned()]), Vec::new());
+    let mut now = Millis(0);
+    let mut event = Event::Contacts(vec!["n2".to_owned()]);
+    let mut dials = Vec::new();
     while dials.len() < 8 {
         let mut effects = Vec::new();
         swim.step(now, event, &mut effects);

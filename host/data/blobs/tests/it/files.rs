@@ -12,7 +12,8 @@ async fn files_of_any_length_come_back_and_leave_nothing_when_removed() {
     let node = Node::new(1);
     for name in ["file", "__nx/release"] {
         for length in [0, 1, CHUNK_SIZE - 1, CHUNK_SIZE, CHUNK_SIZE + 1, 9 * CHUNK_SIZE + 5] {
-            let (bytes, mut upload) = (content(1, length), node.upload(name, &[]).await);
+            let bytes = content(1, length);
+            let mut upload = node.upload(name, &[]).await;
             for piece in bytes.chunks(100_001) {
                 upload.write(piece).await.unwrap();
             }
@@ -28,8 +29,10 @@ async fn files_of_any_length_come_back_and_leave_nothing_when_removed() {
 
 #[tokio::test]
 async fn a_peer_sees_the_whole_old_or_the_whole_new_file_after_every_batch() {
-    let (node, peer) = (Node::new(1), Node::new(2));
-    let (old, new) = (content(1, 2 * CHUNK_SIZE + 1), content(2, 3 * CHUNK_SIZE));
+    let node = Node::new(1);
+    let peer = Node::new(2);
+    let old = content(1, 2 * CHUNK_SIZE + 1);
+    let new = content(2, 3 * CHUNK_SIZE);
     node.put("file", &old).await;
     node.put("file", &new).await;
     remove_file(&node.replica, key("file")).await.unwrap();
@@ -57,7 +60,8 @@ async fn an_upload_that_is_dropped_or_rolled_back_removes_its_chunks_and_keeps_t
     drop(node.upload("file", &content(1, 3 * CHUNK_SIZE)).await);
     until("the dropped upload is gone", || node.chunks("file") == 1).await;
 
-    let (mut draft, mut sweep) = (node.draft(), Sweep::new(node.replica.clone()));
+    let mut draft = node.draft();
+    let mut sweep = Sweep::new(node.replica.clone());
     node.upload("file", &content(2, 2 * CHUNK_SIZE)).await.publish(&mut draft, &mut sweep).unwrap();
     sweep.remove(&mut draft, &key("file")).unwrap();
     assert_eq!(node.chunks("file"), 3);
@@ -94,7 +98,8 @@ async fn a_content_type_that_cannot_be_a_header_is_refused() {
 
 #[tokio::test]
 async fn the_largest_file_is_stored_and_removed_and_one_more_byte_is_refused() {
-    let (node, piece) = (Node::new(1), content(1, 1 << 20));
+    let node = Node::new(1);
+    let piece = content(1, 1 << 20);
     let mut upload = node.upload("file", &[]).await;
     for _ in 0..MAX_FILE >> 20 {
         upload.write(&piece).await.unwrap();
@@ -131,7 +136,8 @@ async fn a_removal_after_concurrent_uploads_removes_both() {
 #[tokio::test]
 async fn the_node_whose_upload_lost_removes_it() {
     let (nodes, index) = concurrent_uploads().await;
-    let (winner, loser) = (&nodes[index], &nodes[1 - index]);
+    let winner = &nodes[index];
+    let loser = &nodes[1 - index];
     assert_eq!(find_leftovers(&winner.replica).await.unwrap(), []);
     for leftover in find_leftovers(&loser.replica).await.unwrap() {
         assert!(leftover.remove(&loser.replica).await.unwrap());
@@ -143,7 +149,8 @@ async fn the_node_whose_upload_lost_removes_it() {
 
 #[tokio::test]
 async fn an_upload_survives_a_concurrent_removal_whole() {
-    let (first, second) = (Node::new(1), Node::new(2));
+    let first = Node::new(1);
+    let second = Node::new(2);
     first.put("file", b"old").await;
     let upload = first.upload("file", &content(1, 2 * CHUNK_SIZE)).await;
     second.pull(&first).await;

@@ -9,7 +9,9 @@ use crate::node::{Node, content, key};
 
 #[tokio::test]
 async fn an_upload_is_kept_while_it_runs_and_after_its_manifest_has_arrived() {
-    let (node, peer, bytes) = (Node::new(1), Node::new(2), content(1, 2 * CHUNK_SIZE));
+    let node = Node::new(1);
+    let peer = Node::new(2);
+    let bytes = content(1, 2 * CHUNK_SIZE);
     let upload = node.upload("file", &bytes).await;
     peer.pull(&node).await;
     let running = find_leftovers(&node.replica).await.unwrap().remove(0);
@@ -25,7 +27,9 @@ async fn an_upload_is_kept_while_it_runs_and_after_its_manifest_has_arrived() {
 
 #[tokio::test]
 async fn a_node_that_is_behind_removes_only_the_chunks_that_its_peer_has_removed() {
-    let (node, peer, bytes) = (Node::new(1), Node::new(2), content(1, 9 * CHUNK_SIZE));
+    let node = Node::new(1);
+    let peer = Node::new(2);
+    let bytes = content(1, 9 * CHUNK_SIZE);
     peer.put("kept", &bytes).await;
     node.pull(&peer).await;
     node.put("unsent", &bytes).await;
@@ -65,7 +69,8 @@ async fn leftovers_are_found_among_many_files() {
 /// The pieces of a document update that does not fit one batch.
 fn pieces(node: &Node) -> Vec<Piece> {
     let editor = Doc::with_client_id(1);
-    let (map, mut transaction) = (editor.get_or_insert_map("map"), editor.transact_mut());
+    let map = editor.get_or_insert_map("map");
+    let mut transaction = editor.transact_mut();
     for field in 0..9 {
         map.insert(&mut transaction, field.to_string(), "x".repeat(400_000));
     }
@@ -78,7 +83,8 @@ fn pieces(node: &Node) -> Vec<Piece> {
 #[tokio::test]
 async fn the_pieces_of_an_interrupted_document_update_are_removed_and_it_can_be_sent_again() {
     let node = Node::new(1);
-    let (pieces, mut draft) = (pieces(&node), node.draft());
+    let pieces = pieces(&node);
+    let mut draft = node.draft();
     let rows = || node.draft().named_count(Kind::DOC_SEGMENTS, &key("doc")).unwrap();
     draft.text_stage(&key("doc"), &pieces[0]).unwrap();
     node.replica.commit(draft.take()).await.unwrap();

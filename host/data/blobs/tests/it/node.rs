@@ -44,7 +44,8 @@ impl Node {
 
     pub fn get(&self, name: &str) -> Option<Vec<u8>> {
         self.draft().as_system(|draft| {
-            let (manifest, mut bytes) = (stat(draft, &key(name)).unwrap()?, Vec::new());
+            let manifest = stat(draft, &key(name)).unwrap()?;
+            let mut bytes = Vec::new();
             while (bytes.len() as u64) < manifest.size {
                 bytes.extend_from_slice(&read(draft, &key(name), &manifest, bytes.len() as u64).unwrap());
             }

@@ -32,7 +32,8 @@ impl Batch {
         let mut reader = Reader::new(bytes);
         let (header, mut origins) = read_header(&mut reader)?;
         let count = reader.count("batch operations", MAX_BATCH_OPS, MIN_OP)?;
-        let (mut dots_left, mut size) = (MAX_BATCH_DOTS, 0);
+        let mut dots_left = MAX_BATCH_DOTS;
+        let mut size = 0;
         let mut ops: Vec<Op> = Vec::with_capacity(count);
         for _ in 0..count {
             let op = read_op(&mut reader, ops.last(), header.hlc, &mut origins, &mut dots_left)?;

@@ -102,7 +102,8 @@ pub(crate) fn follow<const N: usize>(
         Some(row) => totals::<N>(row::first(kind, &row)?.value).map_err(damaged(kind)),
         None => Ok([0; N]),
     };
-    let (old, new) = (counted(old)?, counted(new)?);
+    let old = counted(old)?;
+    let new = counted(new)?;
     let mut sums = sums::<N>(rows, kind)?;
     for ((sum, old), new) in sums.iter_mut().zip(old).zip(new) {
         *sum = sum.saturating_sub(old.into()).saturating_add(new.into());

@@ -195,7 +195,9 @@ fn moved(
     limit: usize,
     hidden: &dyn Fn(&Position) -> bool,
 ) -> Result<Vec<Element>, ApplyError> {
-    let (mut out, mut rest, mut miss) = (Vec::new(), range.clone(), false);
+    let mut out = Vec::new();
+    let mut rest = range.clone();
+    let mut miss = false;
     loop {
         let step = (limit - out.len()).max(STEP);
         let found = rows.scan(&rest.within(&[MOVED]), step)?;
@@ -244,7 +246,8 @@ pub(crate) fn follow(
         let place = row.map(place_in).transpose()?;
         Ok::<_, ApplyError>(place.map(|place| [&[MOVED], &place.bytes()[..], &[MARK], id].concat()))
     };
-    let (old, new) = (index(old.as_ref())?, index(new.as_ref())?);
+    let old = index(old.as_ref())?;
+    let new = index(new.as_ref())?;
     if old == new {
         return Ok(None);
     }

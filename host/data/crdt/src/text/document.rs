@@ -380,7 +380,8 @@ impl Document {
 
 /// Places edits; `clock` is that of the client's first new unit.
 fn place(order: &mut Order, edits: Vec<Edit>, client: u64, mut clock: u32) -> State {
-    let (mut items, mut gone) = (Vec::new(), BTreeMap::<u64, Vec<(u32, u32)>>::new());
+    let mut items = Vec::new();
+    let mut gone = BTreeMap::<u64, Vec<(u32, u32)>>::new();
     for edit in edits {
         match edit {
             Edit::Insert { at, text, units: len } => {

@@ -34,9 +34,12 @@ pub(super) fn union(client: u64, a: Vec<Item>, b: Vec<Item>) -> Vec<Item> {
     let mut out = Vec::with_capacity(a.len().max(b.len()));
     let borders =
         |items: &[Item]| -> Vec<u32> { items.iter().flat_map(|item| [item.clock, item.end()]).collect() };
-    let (of_a, of_b) = (borders(&a), borders(&b));
-    let (mut a, mut b) = (cut(client, a, &of_b).into_iter(), cut(client, b, &of_a).into_iter());
-    let (mut x, mut y) = (a.next(), b.next());
+    let of_a = borders(&a);
+    let of_b = borders(&b);
+    let mut a = cut(client, a, &of_b).into_iter();
+    let mut b = cut(client, b, &of_a).into_iter();
+    let mut x = a.next();
+    let mut y = b.next();
     loop {
         match (x.take(), y.take()) {
             (Some(one), Some(other)) if one.end() <= other.clock => {
@@ -70,7 +73,8 @@ pub(super) fn union(client: u64, a: Vec<Item>, b: Vec<Item>) -> Vec<Item> {
 /// Cutting copies what is behind the cut, so it goes backwards: else a long item with many holes would take its length times
 /// their number.
 fn cut(client: u64, items: Vec<Item>, clocks: &[u32]) -> Vec<Item> {
-    let (mut out, mut clocks) = (Vec::with_capacity(items.len()), clocks.iter().rev().peekable());
+    let mut out = Vec::with_capacity(items.len());
+    let mut clocks = clocks.iter().rev().peekable();
     for mut item in items.into_iter().rev() {
         let whole = item.len;
         while let Some(&at) = clocks.next_if(|at| **at > item.clock) {

@@ -197,7 +197,8 @@ impl Order {
     pub(super) fn remove(&mut self, at: u32, len: u32) -> Vec<Run> {
         let mut gone = Vec::new();
         let Some((first, mut offset)) = self.find(at) else { return gone };
-        let (mut left, mut last) = (len, first);
+        let mut left = len;
+        let mut last = first;
         for (chunk_at, chunk) in self.chunks.iter_mut().enumerate().skip(first) {
             if left == 0 {
                 break;
@@ -305,8 +306,10 @@ mod tests {
             steps in prop::collection::vec((any::<prop::sample::Index>(), 1u32..6, 0u8..3), 1..900),
             anew in any::<prop::sample::Index>(),
         ) {
-            let (mut order, mut plain) = (Order::default(), Vec::<(ItemId, bool)>::new());
-            let (mut by_ids, mut clock) = (Order::default(), 0);
+            let mut order = Order::default();
+            let mut plain = Vec::<(ItemId, bool)>::new();
+            let mut by_ids = Order::default();
+            let mut clock = 0;
             for (n, (at, len, what)) in steps.iter().enumerate() {
                 let seen: Vec<usize> =
                     plain.iter().enumerate().filter(|(_, unit)| !unit.1).map(|(place, _)| place).collect();

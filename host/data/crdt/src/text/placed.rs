@@ -47,14 +47,16 @@ impl Placed {
     /// as in Yjs.
     pub(super) fn text(&mut self) -> String {
         self.state();
-        let (mut text, mut units) = (String::new(), Vec::new());
+        let mut text = String::new();
+        let mut units = Vec::new();
         let mut runs = self.order.runs().peekable();
         while let Some(mut run) = runs.next() {
             while runs.next_if(|next| run.join(next)).is_some() {}
             if run.dead {
                 continue;
             }
-            let (from, to) = (run.id.clock, run.id.clock + run.len);
+            let from = run.id.clock;
+            let to = run.id.clock + run.len;
             let items = self.settled.within(run.id.client, from, to);
             items.for_each(|item| units.extend_from_slice(item.units_within(from, to).unwrap_or_default()));
             text.extend(
@@ -143,7 +145,8 @@ impl Placed {
                 };
                 // It goes on where its origin was typed, and the origin has no child yet.
                 let goes_on = |next: Option<ItemId>| {
-                    let (before, next) = (item.origin.and_then(neighbours), next.and_then(neighbours));
+                    let before = item.origin.and_then(neighbours);
+                    let next = next.and_then(neighbours);
                     before.is_some_and(|(_, right)| right == item.right)
                         && next.is_none_or(|(origin, _)| origin != item.origin)
                 };
@@ -183,7 +186,8 @@ mod tests {
 
     #[test]
     fn typing_goes_on_without_the_tree_until_another_has_typed_behind_the_same_unit() {
-        let (first, next) = (|| stroke((2, 0), None), || stroke((2, 1), Some((2, 0))));
+        let first = || stroke((2, 0), None);
+        let next = || stroke((2, 1), Some((2, 0)));
         assert!(is_followed([first(), stroke((3, 0), None)], next()));
         assert!(!is_followed([first(), stroke((1, 0), Some((2, 0)))], next()));
     }

@@ -121,7 +121,8 @@ mod tests {
             at in 0u32..40,
             len in 1u32..10,
         ) {
-            let (one, other) = (Ranges::collect(a.clone()), Ranges::collect(b.clone()));
+            let one = Ranges::collect(a.clone());
+            let other = Ranges::collect(b.clone());
             let rest = of(&a).into_iter().filter(|n| !of(&b).contains(n)).map(|n| (n, n + 1));
             prop_assert_eq!(one.without(&other), Ranges::collect(rest.collect()));
             let mut both = one.clone();

@@ -85,7 +85,8 @@ impl State {
     /// When it is no well-formed update of a plain text.
     pub fn read_update(bytes: &[u8]) -> Result<Self, UpdateError> {
         if bytes.len() > MAX_TEXT_UPDATE {
-            let (size, limit) = (bytes.len(), MAX_TEXT_UPDATE);
+            let size = bytes.len();
+            let limit = MAX_TEXT_UPDATE;
             return Err(UpdateError::TooLarge { what: "text update", size, limit });
         }
         read(bytes, Form::Yjs)
@@ -149,9 +150,12 @@ fn read(bytes: &[u8], form: Form) -> Result<State, UpdateError> {
 /// # Errors
 /// The same.
 pub fn check_update(bytes: &[u8]) -> Result<(), UpdateError> {
-    let (mut input, mut dead) = (Input { bytes, at: 0, skims: true }, Vec::new());
+    let mut input = Input { bytes, at: 0, skims: true };
+    let mut dead = Vec::new();
     for _ in 0..input.number("count")? {
-        let (structs, client, mut clock) = (input.number("count")?, input.client()?, input.clock(0)?);
+        let structs = input.number("count")?;
+        let client = input.client()?;
+        let mut clock = input.clock(0)?;
         for _ in 0..structs {
             clock = match input.item(clock, Form::Yjs, None)? {
                 Ok(item) => {

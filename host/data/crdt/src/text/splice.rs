@@ -16,7 +16,8 @@ impl<'a> Splice<'a> {
     pub fn between(old: &str, new: &'a str) -> Self {
         let start = common(old.chars(), new.chars());
         let index = units(old.get(..start).unwrap_or_default());
-        let (old, new) = (old.get(start..).unwrap_or_default(), new.get(start..).unwrap_or_default());
+        let old = old.get(start..).unwrap_or_default();
+        let new = new.get(start..).unwrap_or_default();
         let end = common(old.chars().rev(), new.chars().rev());
         let len = units(old.get(..old.len() - end).unwrap_or_default());
         Self { index, len, chunk: new.get(..new.len() - end).unwrap_or_default() }

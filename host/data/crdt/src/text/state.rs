@@ -137,7 +137,8 @@ impl State {
     pub(super) fn contradicts(&self, other: &Self) -> bool {
         let differs = |client: u64, item: &Item| {
             self.within(client, item.clock, item.end()).any(|own| {
-                let (from, to) = (own.clock.max(item.clock), own.end().min(item.end()));
+                let from = own.clock.max(item.clock);
+                let to = own.end().min(item.end());
                 let contents = own.units_within(from, to).zip(item.units_within(from, to));
                 own.neighbours(client, from) != item.neighbours(client, from)
                     || contents.is_some_and(|(a, b)| a != b)

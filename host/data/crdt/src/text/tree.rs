@@ -57,10 +57,12 @@ fn nodes(state: &State) -> Vec<Node> {
     let mut origins: Vec<ItemId> = state.items.values().flatten().filter_map(|item| item.origin).collect();
     origins.sort_unstable();
     origins.dedup();
-    let (mut nodes, mut origins) = (Vec::new(), origins.into_iter().peekable());
+    let mut nodes = Vec::new();
+    let mut origins = origins.into_iter().peekable();
     for (&client, items) in &state.items {
         for item in items {
-            let (mut clock, mut origin) = (item.clock, item.origin);
+            let mut clock = item.clock;
+            let mut origin = item.origin;
             let last = ItemId { client, clock: item.end() - 1 };
             while clock < item.end() {
                 let id = ItemId { client, clock };
@@ -110,7 +112,9 @@ fn link(nodes: &mut [Node]) -> Option<usize> {
 
 /// Ranks the nodes, and returns their runs in that order. No recursion: a tree is as deep as its text is long.
 fn walk(nodes: &mut [Node], top: Option<usize>) -> Vec<Run> {
-    let (mut runs, mut stack, mut free) = (Vec::with_capacity(nodes.len()), Vec::new(), BinaryHeap::new());
+    let mut runs = Vec::with_capacity(nodes.len());
+    let mut stack = Vec::new();
+    let mut free = BinaryHeap::new();
     let mut list = top;
     loop {
         let listed = successors(list, |at| nodes.get(*at)?.next);

@@ -65,7 +65,8 @@ fn example() -> Batch {
 #[test]
 fn the_format_is_frozen() {
     let node = |n: u8| hex::encode([n; 32]) + &format!("{n:016x}");
-    let (one, two) = (hex::encode(id(1).bytes()), hex::encode(id(2).bytes()));
+    let one = hex::encode(id(1).bytes());
+    let two = hex::encode(id(2).bytes());
     assert_eq!(
         (one.as_str(), two.as_str()),
         ("8000000000000581 81".replace(' ', "").as_str(), "80000000000005 8282".replace(' ', "").as_str())

@@ -26,7 +26,8 @@ fn write(
     put: Option<(u64, &'static str)>,
 ) -> Option<OpKind> {
     let put = put.map(|(time, value)| Put { hlc: Hlc::from_u64(time), value: text(value) });
-    let (key, row) = (Key::new("k").unwrap(), RowName::Named(text(name)));
+    let key = Key::new("k").unwrap();
+    let row = RowName::Named(text(name));
     let op = Op { kind, key, row, takes: takes.to_vec(), put };
     let batch = Batch { origin: by.origin, seq: by.seq, hlc: Hlc::ZERO, heads: Vec::new(), ops: vec![op] };
     store.apply(&batch)[0]
@@ -65,7 +66,9 @@ fn equal_times_are_decided_by_names_and_not_by_the_numbers_of_a_node() {
 
 #[test]
 fn a_set_counts_elements_and_tells_when_they_come_and_go() {
-    let (mut store, key, kind) = (Store::default(), Key::new("k").unwrap(), Kind::Set);
+    let mut store = Store::default();
+    let key = Key::new("k").unwrap();
+    let kind = Kind::Set;
     assert_eq!(write(&mut store, dot(1, 1), kind, "a", &[], Some((0, ""))), Some(OpKind::Add));
     assert_eq!(write(&mut store, dot(2, 1), kind, "a", &[], Some((0, ""))), None);
     assert_eq!(
@@ -81,7 +84,9 @@ fn a_set_counts_elements_and_tells_when_they_come_and_go() {
 
 #[test]
 fn counters_add_up_and_end_at_the_limits_of_their_types() {
-    let (mut store, key, kind) = (Store::default(), Key::new("k").unwrap(), Kind::PnCounter);
+    let mut store = Store::default();
+    let key = Key::new("k").unwrap();
+    let kind = Kind::PnCounter;
     let mut count = |by: Dot, up: u64, down: u64| {
         let takes =
             counters::own::<2>(&store.view(kind, &key), kind, &by.origin).unwrap().1.into_iter().collect();
@@ -102,7 +107,9 @@ fn counters_add_up_and_end_at_the_limits_of_their_types() {
 
 #[test]
 fn rows_of_an_unknown_family_are_kept_like_all_others() {
-    let (mut store, key, kind) = (Store::default(), Key::new("k").unwrap(), Kind::Other(99));
+    let mut store = Store::default();
+    let key = Key::new("k").unwrap();
+    let kind = Kind::Other(99);
     write(&mut store, dot(1, 1), kind, "", &[], Some((3, "new")));
     write(&mut store, dot(1, 2), kind, "x", &[], Some((3, "newer")));
     write(&mut store, dot(1, 3), kind, "", &[dot(1, 1)], None);

@@ -103,8 +103,8 @@ pub fn play(steps: &[Step]) -> Vec<Replica> {
 /// Every batch of a history, in some causal order.
 pub fn all(replicas: &[Replica]) -> Vec<Batch> {
     let mut vector = VersionVector::new();
-    let (mut out, mut left) =
-        (Vec::new(), replicas.iter().flat_map(|replica| &replica.log).collect::<Vec<_>>());
+    let mut out = Vec::new();
+    let mut left = replicas.iter().flat_map(|replica| &replica.log).collect::<Vec<_>>();
     while !left.is_empty() {
         left.retain(|batch| {
             if ready(&vector, batch) {
@@ -150,8 +150,9 @@ impl Replica {
     }
 
     fn ops(&mut self, action: &Action, now: Hlc, turn: &[Op]) -> Vec<Op> {
-        let (kind, key, value) =
-            (action.kind, key(action.key), vec![action.value; usize::from(action.value) % 3]);
+        let kind = action.kind;
+        let key = key(action.key);
+        let value = vec![action.value; usize::from(action.value) % 3];
         let op = |row, takes, put| Op { kind, key: key.clone(), row, takes, put };
         let named = |name: &[u8]| RowName::Named(Bytes::copy_from_slice(name));
         let dots = |writes: &[Write]| writes.iter().map(|write| write.dot).collect::<Vec<_>>();
@@ -193,7 +194,8 @@ impl Replica {
             _ => {
                 let name = if kind == Kind::Register { b"" } else { NAMES[action.name] };
                 let there = self.writes(kind, &key, name);
-                let (takes, greatest) = (dots(&there), there.iter().map(|write| write.hlc).max());
+                let takes = dots(&there);
+                let greatest = there.iter().map(|write| write.hlc).max();
                 let put = match (kind, action.what) {
                     (_, 0) if there.is_empty() => return Vec::new(),
                     (_, 0) => None,
@@ -217,9 +219,11 @@ impl Replica {
         let at = usize::from(action.value) % (all.len() + 1);
         let place = |replica: &mut Self| {
             replica.inserted += 1;
-            let (left, right) = (at.checked_sub(1).map(|at| &all[at].place), all.get(at).map(|e| &e.place));
+            let left = at.checked_sub(1).map(|at| &all[at].place);
+            let right = all.get(at).map(|e| &e.place);
             let side = if action.name == 0 { Side::Before } else { Side::Behind };
-            let (writer, fresh) = (replica.origin.start, replica.inserted);
+            let writer = replica.origin.start;
+            let fresh = replica.inserted;
             let at = Insertion { side, left, right, writer, fresh, again: false };
             Position::between(at, |_| false).unwrap()
         };

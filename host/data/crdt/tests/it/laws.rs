@@ -22,7 +22,8 @@ type Rows = BTreeMap<(Kind, numax_crdt::Key, Vec<u8>), BTreeSet<(numax_crdt::Dot
 
 /// What must be there, from the operations alone: every write that no batch took out.
 fn expected(batches: &[Batch]) -> Rows {
-    let (mut there, mut gone) = (BTreeMap::<_, BTreeSet<_>>::new(), BTreeSet::new());
+    let mut there = BTreeMap::<_, BTreeSet<_>>::new();
+    let mut gone = BTreeSet::new();
     for batch in batches {
         for op in batch.ops.iter().filter(|op| op.kind != Kind::Doc) {
             let name = (op.kind, op.key.clone(), subkey(op.kind, &op.row, &batch.origin));

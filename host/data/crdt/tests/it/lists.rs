@@ -20,7 +20,9 @@ struct List {
 impl List {
     fn write(&mut self, name: &Bytes, value: Option<Bytes>) {
         self.seq += 1;
-        let (kind, key, row) = (Kind::List, Key::new("l").unwrap(), RowName::Named(name.clone()));
+        let kind = Kind::List;
+        let key = Key::new("l").unwrap();
+        let row = RowName::Named(name.clone());
         let takes = numax_crdt::family::entries::dots(&self.store.view(kind, &key), kind, name).unwrap();
         let put = value.map(|value| Put { hlc: Hlc::from_u64(self.seq), value });
         let ops = vec![Op { kind, key, row, takes, put }];
@@ -41,8 +43,8 @@ impl List {
     fn place(&mut self, at: usize) -> Position {
         let all = self.read(&Range::default(), 1000);
         self.inserted += 1;
-        let (left, right) =
-            (at.checked_sub(1).map(|at| &all[at].place), all.get(at).map(|element| &element.place));
+        let left = at.checked_sub(1).map(|at| &all[at].place);
+        let right = all.get(at).map(|element| &element.place);
         let at = Insertion { side: Side::Behind, left, right, writer: 9, fresh: self.inserted, again: false };
         Position::between(at, |_| true).unwrap()
     }
@@ -71,7 +73,8 @@ fn moved_elements_keep_their_ids_and_pages_go_on_in_both_directions() {
     assert_eq!((&all[0].id, &all[5].id), (&ids[3], &ids[1]));
     for back in [false, true] {
         for limit in 1..7 {
-            let (mut seen, mut rest) = (Vec::new(), Range { back, ..Range::default() });
+            let mut seen = Vec::new();
+            let mut rest = Range { back, ..Range::default() };
             loop {
                 let page = list.read(&rest, limit);
                 assert!(page.len() <= limit);
@@ -97,7 +100,8 @@ fn moved_elements_keep_their_ids_and_pages_go_on_in_both_directions() {
 /// Things to do above, things done below, and new ones at the border: each part grows on its own side.
 #[test]
 fn positions_stay_short_where_two_parts_of_a_list_meet() {
-    let (mut above, mut below): (Vec<Position>, Vec<Position>) = (Vec::new(), Vec::new());
+    let mut above: Vec<Position> = Vec::new();
+    let mut below: Vec<Position> = Vec::new();
     let mut longest = 0;
     for n in 1..=20_000_i64 {
         // Two nodes in turns, of which each writes on its own side.
@@ -118,7 +122,8 @@ fn what_two_insert_in_a_row_at_one_place_stays_apart() {
         let at = Insertion { side: Side::Behind, left, right, writer, fresh, again: false };
         Position::between(at, |_| false).unwrap()
     };
-    let (left, right) = (base(1, 1, None, None), base(1, 2, None, None));
+    let left = base(1, 1, None, None);
+    let right = base(1, 2, None, None);
     let right = if left < right { right } else { base(1, 3, Some(&left), None) };
     for seed in 0..200 {
         let run = |writer: u64| {
@@ -138,7 +143,8 @@ fn what_two_insert_in_a_row_at_one_place_stays_apart() {
             }
             run
         };
-        let (one, two) = (run(70 + seed as u64), run(7));
+        let one = run(70 + seed as u64);
+        let two = run(7);
         assert!(one.iter().max() < two.iter().min() || two.iter().max() < one.iter().min());
     }
 }

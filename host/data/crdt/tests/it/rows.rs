@@ -58,7 +58,8 @@ impl Store {
     pub fn export(&mut self) -> State {
         let mut out = BTreeMap::new();
         for ((kind, key), rows) in self.rows.clone() {
-            let (mut sum, view) = (Sum::new(kind), self.view(kind, &key));
+            let mut sum = Sum::new(kind);
+            let view = self.view(kind, &key);
             for (sub, row) in &rows {
                 let facts = describe(kind, &view, sub, row).unwrap();
                 sum.add(&facts).unwrap();
@@ -78,12 +79,16 @@ impl Store {
 
     /// The rows that another replica and this one have together, in a new store.
     pub fn merged(&mut self, knows: &VersionVector, other: &mut Self, other_knows: &VersionVector) -> Self {
-        let (ours, theirs, mut out) = (self.export(), other.export(), Self::default());
+        let ours = self.export();
+        let theirs = other.export();
+        let mut out = Self::default();
         let names = ours.keys().chain(theirs.keys()).collect::<std::collections::BTreeSet<_>>();
         for (kind, key, sub) in names {
             let name = (*kind, key.clone(), sub.clone());
-            let (one, two) = (ours.get(&name).cloned(), theirs.get(&name).cloned());
-            let (one, two) = (one.unwrap_or_default(), two.unwrap_or_default());
+            let one = ours.get(&name).cloned();
+            let two = theirs.get(&name).cloned();
+            let one = one.unwrap_or_default();
+            let two = two.unwrap_or_default();
             let mut view = out.view(*kind, key);
             let last = Dot { origin: Origin::default(), seq: 1 };
             if *kind == Kind::Doc {

@@ -232,7 +232,9 @@ fn client_ids_have_32_bits_and_differ_by_origin_and_document() {
 #[test]
 fn texts_that_nobody_else_folds_are_folded_late_and_a_few_with_each_batch() {
     let keys: Vec<_> = (0..100).map(|number| Key::new(format!("{number:03}")).unwrap()).collect();
-    let (mut store, mut large, mut small) = (Store::default(), Document::new(1), Document::new(2));
+    let mut store = Store::default();
+    let mut large = Document::new(1);
+    let mut small = Document::new(2);
     let mut folded = Vec::new();
     for seq in 1..=80 {
         let (editor, chunk) =
@@ -268,9 +270,14 @@ fn texts_that_nobody_else_folds_are_folded_late_and_a_few_with_each_batch() {
 
 #[test]
 fn updates_are_folded_now_and_then_and_readers_read_on() {
-    let (origin, key) = (crate::history::origin(0), Key::new("t").unwrap());
-    let (mut store, mut doc, mut reader) = (Store::default(), Document::new(1), Document::new(2));
-    let (mut seen, mut folds, mut rows_before) = (Version::default(), 0, 0);
+    let origin = crate::history::origin(0);
+    let key = Key::new("t").unwrap();
+    let mut store = Store::default();
+    let mut doc = Document::new(1);
+    let mut reader = Document::new(2);
+    let mut seen = Version::default();
+    let mut folds = 0;
+    let mut rows_before = 0;
     let mut fold: Option<family::Fold> = None;
     for seq in 1..=700 {
         let chunk = if seq % 200 == 0 { "x".repeat(40_000) } else { format!("{seq} ") };
@@ -429,7 +436,8 @@ proptest! {
         let known = read_state_vector(&write_state_vector(&known)).unwrap();
         let diff = docs[0].state().since(&known).write_update();
         docs[1].load(State::read_update(&diff).unwrap());
-        let (one, other) = (docs[0].clocks().clone(), docs[1].clocks().clone());
+        let one = docs[0].clocks().clone();
+        let other = docs[1].clocks().clone();
         prop_assert!(one.iter().all(|(client, clock)| other.get(client) >= Some(clock)));
     }
 
@@ -473,12 +481,14 @@ proptest! {
 
 #[test]
 fn the_check_of_an_update_agrees_with_reading_it_whatever_byte_is_changed() {
-    let (mut one, mut other) = (Document::new(1), Document::new(300));
+    let mut one = Document::new(1);
+    let mut other = Document::new(300);
     one.insert(0, "a😀cdé").unwrap();
     other.load(one.state());
     other.insert(4, "xyz").unwrap();
     other.remove(3, 3).unwrap();
-    let (update, mut taken) = (other.state().write_update(), 0);
+    let update = other.state().write_update();
+    let mut taken = 0;
     for (at, byte) in (0..update.len()).flat_map(|at| (0..=255).map(move |byte| (at, byte))) {
         let mut changed = update.clone();
         changed[at] = byte;

@@ -74,7 +74,8 @@ fn removals_cannot_make_a_stored_text_many_times_as_large() {
     document.insert(0, &"x".repeat(2_000)).unwrap();
     let pasted = document.take_written().write_update().len();
     (0..1_000).for_each(|at| document.remove(at, 1).unwrap());
-    let (removed, state) = (document.take_written().write_update().len(), document.state());
+    let removed = document.take_written().write_update().len();
+    let state = document.state();
     assert!(state.store().len() < 2 * (pasted + removed), "{}", state.store().len());
     assert_eq!(State::load(&state.store()).unwrap(), state);
     assert!(State::read_update(&state.store()).is_err(), "no editor writes that form");

@@ -42,7 +42,8 @@ fn one(origin: Option<Id>) -> State {
 fn a_node_whose_word_is_hidden_goes_on_writing_also_when_it_is_shown_again() {
     let (mut node, mut stored) = ringed();
     append(&mut node, &mut stored, "a");
-    let (author, mut node) = (node.author(), opened(&stored));
+    let author = node.author();
+    let mut node = opened(&stored);
     node.set_author(author);
     append(&mut node, &mut stored, "b");
     assert_eq!(shown([stored.clone()]), "ab");
@@ -116,8 +117,10 @@ fn step() -> impl Strategy<Value = Step> {
 proptest! {
     #[test]
     fn an_insertion_has_a_new_id_and_is_shown(steps in prop::collection::vec(step(), 1..60)) {
-        let (mut node, mut stored) = (Document::new(NODE), State::default());
-        let (mut clients, mut used) = (vec![1, 2, NODE], BTreeSet::<Id>::new());
+        let mut node = Document::new(NODE);
+        let mut stored = State::default();
+        let mut clients = vec![1, 2, NODE];
+        let mut used = BTreeSet::<Id>::new();
         for step in steps {
             let id = |(client, clock): (Index, u32)| (*client.get(&clients), clock);
             let (first, len, lie) = match step {
@@ -130,7 +133,8 @@ proptest! {
                     continue;
                 }
                 Step::Insert(at) => {
-                    let (mut text, before) = (node.text(), node.clocks().clone());
+                    let mut text = node.text();
+                    let before = node.clocks().clone();
                     let at = at.index(text.len() + 1);
                     node.insert(at as u32, "x").unwrap();
                     text.insert(at, 'x');

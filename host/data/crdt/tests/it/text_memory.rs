@@ -6,7 +6,8 @@ use crate::text_order::{deletion, items};
 
 /// Drops a document; it must have said no less than nine tenths of what that frees, and no more than twice.
 fn weigh(what: &str, document: Document) {
-    let (said, freed) = (document.memory(), allocation_counter::measure(|| drop(document)));
+    let said = document.memory();
+    let freed = allocation_counter::measure(|| drop(document));
     // Allocators round up, which counts for the many short texts.
     let held = -(freed.bytes_current + 8 * freed.count_current) as usize;
     println!("{what}: says {said}, holds {held}");

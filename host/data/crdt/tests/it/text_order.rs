@@ -14,7 +14,8 @@ pub(crate) fn items<'a>(
     (client, clock): Id,
     items: impl IntoIterator<Item = (Option<Id>, Option<Id>, &'a str)>,
 ) -> State {
-    let (items, mut out) = (Vec::from_iter(items), vec![1]);
+    let items = Vec::from_iter(items);
+    let mut out = vec![1];
     [items.len() as u64, client, clock.into()].into_iter().for_each(|number| put_varint(&mut out, number));
     for (origin, right, text) in items {
         out.push(4 | origin.map_or(0, |_| 0x80) | right.map_or(0, |_| 0x40));
@@ -116,7 +117,8 @@ fn steps() -> impl Strategy<Value = Vec<(usize, Step)>> {
 /// Plays the steps and returns the nodes and their updates. `hostile`: no claim is refused, as if peers had sent it, and
 /// claims on different nodes use the same ids.
 fn play(steps: &[(usize, Step)], hostile: bool) -> (Vec<Document>, Vec<State>) {
-    let (mut nodes, mut updates) = (Vec::from([3, 7, 11].map(Document::new)), Vec::new());
+    let mut nodes = Vec::from([3, 7, 11].map(Document::new));
+    let mut updates = Vec::new();
     for (n, (at_node, step)) in steps.iter().enumerate() {
         let pulled = if let Step::Pull(from) = step { nodes[*from].state() } else { State::default() };
         let node = &mut nodes[*at_node];
@@ -127,8 +129,8 @@ fn play(steps: &[(usize, Step)], hostile: bool) -> (Vec<Document>, Vec<State>) {
         match step {
             Step::Claim(who, origin, right, len) => {
                 let client = 4 * who + if hostile { 0 } else { *at_node as u64 };
-                let (first, text) =
-                    ((client, clocks.get(&client).copied().unwrap_or(0)), chunk(n, *len, hostile));
+                let first = (client, clocks.get(&client).copied().unwrap_or(0));
+                let text = chunk(n, *len, hostile);
                 let update = items(first, [(unit(*origin), unit(*right), &*text)]);
                 let before = (node.text(), node.state());
                 if hostile {
@@ -186,13 +188,16 @@ proptest! {
         steps in prop::collection::vec((0usize..5, any::<Index>(), 0usize..3, 0usize..3, prop::option::weighted(0.3, 0usize..5)), 1..80),
     ) {
         let editors = [1, 2, 3, 4, 5].map(Editor::new);
-        let (mut node, mut updates) = (Document::new(9), Vec::new());
+        let mut node = Document::new(9);
+        let mut updates = Vec::new();
         for (n, (who, at, remove, insert, pull)) in steps.into_iter().enumerate() {
             let editor = &editors[who];
             pull.into_iter().for_each(|from| editor.take(&editors[from].all()));
-            let ((at, len), text) = (range(&editor.text(), at, remove), chunk(n, insert, true));
+            let (at, len) = range(&editor.text(), at, remove);
+            let text = chunk(n, insert, true);
             let client = who as u64 + 1;
-            let (mut twin, mut author) = (Document::new(client), Author::new(client));
+            let mut twin = Document::new(client);
+            let mut author = Author::new(client);
             twin.load(State::read_update(&editor.all()).unwrap());
             author.advance(client, twin.clocks().get(&client).copied().unwrap_or(0));
             twin.set_author(author);
@@ -203,7 +208,8 @@ proptest! {
             prop_assert_eq!(node.apply_update(update.clone()).map(drop), Ok(()));
             updates.push(update);
         }
-        let (all, late) = (Editor::new(6), Editor::new(7));
+        let all = Editor::new(6);
+        let late = Editor::new(7);
         editors.iter().for_each(|editor| all.take(&editor.all()));
         late.take(&node.state().write_update());
         prop_assert_eq!(node.text(), all.text());
@@ -215,7 +221,9 @@ proptest! {
     #[test]
     fn what_is_accepted_stands_where_yjs_puts_it(steps in steps()) {
         let (_, updates) = play(&steps, false);
-        let (all, early, late) = (State::union(updates.clone()), Editor::new(20), Editor::new(21));
+        let all = State::union(updates.clone());
+        let early = Editor::new(20);
+        let late = Editor::new(21);
         updates.iter().for_each(|update| early.take(&update.write_update()));
         late.take(&all.write_update());
         let text = shown([all]);
@@ -227,7 +235,8 @@ proptest! {
     #[test]
     fn the_text_depends_on_the_set_alone(steps in steps(), swaps in prop::collection::vec(any::<(Index, Index)>(), 0..40)) {
         let (nodes, mut updates) = play(&steps, true);
-        let (all, len) = (State::union(updates.clone()), updates.len());
+        let all = State::union(updates.clone());
+        let len = updates.len();
         let text = shown([State::load(&all.store()).unwrap()]);
         prop_assert_eq!(&shown(updates.clone()), &text);
         swaps.iter().for_each(|(a, b)| updates.swap(a.index(len), b.index(len)));

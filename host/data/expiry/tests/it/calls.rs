@@ -7,7 +7,8 @@ use crate::node::{HOUR, Node, START, key};
 
 #[test]
 fn a_value_is_visible_until_its_deadline_and_the_later_write_wins_with_its_own() {
-    let (mut a, mut b) = (Node::new(1), Node::new(2));
+    let mut a = Node::new(1);
+    let mut b = Node::new(2);
     a.set("k", "long", HOUR);
     b.at(1).set("k", "short", 100);
     a.receive(&b);
@@ -20,7 +21,8 @@ fn a_value_is_visible_until_its_deadline_and_the_later_write_wins_with_its_own()
 
 #[test]
 fn concurrent_turns_and_nodes_lose_no_increment() {
-    let (mut a, b) = (Node::new(1), Node::new(2));
+    let mut a = Node::new(1);
+    let b = Node::new(2);
     let mut turns = [a.draft(1), a.draft(2)];
     for turn in &mut turns {
         assert_eq!(increment(turn, &key("k"), 2, 1000, START).unwrap(), 2);
@@ -38,7 +40,8 @@ fn concurrent_turns_and_nodes_lose_no_increment() {
 
 #[test]
 fn a_removal_resets_the_counts_that_it_has_seen() {
-    let (a, b) = (Node::new(1), Node::new(2));
+    let a = Node::new(1);
+    let b = Node::new(2);
     a.increment("k", 5, HOUR);
     b.increment("k", 7, HOUR);
     a.receive(&b);
@@ -58,7 +61,8 @@ fn a_removal_resets_the_counts_that_it_has_seen() {
 #[test]
 fn durations_and_values_out_of_range_are_refused_and_write_nothing() {
     let node = Node::new(1);
-    let (mut draft, key) = (node.draft(1), key("k"));
+    let mut draft = node.draft(1);
+    let key = key("k");
     for ms in [0, MAX_DURATION_MS + 1, u64::MAX] {
         let errors = [
             set(&mut draft, &key, "v".into(), ms, START).unwrap_err(),

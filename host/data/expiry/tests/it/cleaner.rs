@@ -17,7 +17,8 @@ fn fill(node: &Node, count: u64) {
 
 #[test]
 fn the_writer_removes_first_and_no_row_is_left_on_any_node() {
-    let (mut a, mut b) = (Node::new(1), Node::new(2));
+    let mut a = Node::new(1);
+    let mut b = Node::new(2);
     a.set("value", "v", 1000);
     a.increment("counter", 1, 1000);
     b.receive(&a);
@@ -31,7 +32,8 @@ fn the_writer_removes_first_and_no_row_is_left_on_any_node() {
 
 #[test]
 fn another_node_removes_after_the_grace_period_if_peers_confirm_its_clock() {
-    let (a, mut b) = (Node::new(1), Node::new(2));
+    let a = Node::new(1);
+    let mut b = Node::new(2);
     a.set("k", "v", 1000);
     b.receive(&a);
     b.at(1000 + GRACE_MS).clean(Unconfirmed);
@@ -42,12 +44,14 @@ fn another_node_removes_after_the_grace_period_if_peers_confirm_its_clock() {
 
 #[test]
 fn a_write_that_the_cleaner_has_not_seen_survives() {
-    let (mut a, mut b) = (Node::new(1), Node::new(2));
+    let mut a = Node::new(1);
+    let mut b = Node::new(2);
     a.set("local", "old", 1);
     a.set("remote", "old", 1);
     b.receive(&a);
     b.at(HOUR).set("remote", "new", HOUR);
-    let (mut removals, now) = (a.draft(WRITER), a.at(HOUR).replica.now_ms());
+    let mut removals = a.draft(WRITER);
+    let now = a.at(HOUR).replica.now_ms();
     assert_eq!(a.cleaner.step(&mut removals, now, Confirmed).unwrap(), 2);
     assert!(!removals.is_empty());
     a.set("local", "new", HOUR);
@@ -63,7 +67,8 @@ fn a_write_that_the_cleaner_has_not_seen_survives() {
 fn a_value_that_lost_does_not_come_back() {
     // The winner's node has the loser, or only the loser's node has both.
     for winner_has_both in [true, false] {
-        let (mut loser, mut winner) = (Node::new(1), Node::new(2));
+        let mut loser = Node::new(1);
+        let mut winner = Node::new(2);
         loser.set("k", "older", HOUR);
         winner.at(1).set("k", "newer", 10_000);
         if winner_has_both {
@@ -83,7 +88,8 @@ fn a_value_that_lost_does_not_come_back() {
 
 #[test]
 fn a_clock_that_is_two_hours_ahead_removes_nothing() {
-    let (right, mut ahead) = (Node::new(1), Node::new(2));
+    let right = Node::new(1);
+    let mut ahead = Node::new(2);
     right.set("theirs", "v", HOUR);
     ahead.set("own", "v", HOUR);
     ahead.receive(&right);

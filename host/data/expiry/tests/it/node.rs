@@ -84,7 +84,8 @@ impl Node {
     /// Runs the cleaner until it has no work. Returns the number of keys that it visited.
     pub fn clean(&mut self, trust: Trust) -> usize {
         self.follow();
-        let (now, mut visited) = (self.replica.now_ms(), 0);
+        let now = self.replica.now_ms();
+        let mut visited = 0;
         for _ in 0..1000 {
             let mut draft = self.draft(WRITER);
             visited += self.cleaner.step(&mut draft, now, trust).unwrap();

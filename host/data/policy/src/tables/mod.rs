@@ -144,7 +144,8 @@ impl Table {
     pub(crate) fn missing_star(&self) -> Option<String> {
         let key = self.keys.start();
         (!self.keys.is_prefix() && key.ends_with([':', '/', '.', '-', '_', '|', '#'])).then(|| {
-            let (one, all) = (quote(key), quote(&format!("{key}*")));
+            let one = quote(key);
+            let all = quote(&format!("{key}*"));
             format!(
                 "`tables.{}` covers only the key {one}; write {all} for all keys with that prefix",
                 self.name

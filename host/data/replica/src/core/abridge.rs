@@ -44,7 +44,8 @@ pub(super) fn complete(mut page: Page, ours: &Shared) -> Result<Option<Page>, Co
     let access = Access::new(ours, &supplied, true);
     let to = Some(page.to.clone().unwrap_or_else(end_of_rows));
     let mut rest = Some(Range { from: page.from.clone(), to, back: false });
-    let (mut covered, mut read) = (Vec::new(), 0);
+    let mut covered = Vec::new();
+    let mut read = 0;
     while let Some(range) = rest.filter(|_| read < MAX_READ) {
         let (rows, next) = access.rows(&range, STEP, false)?;
         rest = next;
@@ -72,7 +73,8 @@ pub(super) fn complete(mut page: Page, ours: &Shared) -> Result<Option<Page>, Co
 
 /// Of names and dots. Part of the protocol.
 fn hash(rows: &[(Bytes, Content)]) -> [u8; 32] {
-    let (mut hash, mut out) = (Sha256::new(), Vec::new());
+    let mut hash = Sha256::new();
+    let mut out = Vec::new();
     for (name, content) in rows {
         let Content::Writes(writes) = content else { continue };
         out.clear();

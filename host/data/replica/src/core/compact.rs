@@ -42,7 +42,8 @@ impl CompactJob {
 impl Core {
     /// Records whether the rows have shrunk. To be called after each flush.
     pub(super) fn note_deletions(&mut self, now_ms: u64) {
-        let (state, growth_bytes) = (&mut self.compaction, self.flushed.growth_bytes);
+        let state = &mut self.compaction;
+        let growth_bytes = self.flushed.growth_bytes;
         let before = std::mem::replace(&mut state.growth_bytes, growth_bytes);
         if growth_bytes < before {
             state.deleted_bytes =

@@ -127,7 +127,8 @@ impl Core {
     /// The rows as they were at a log position.
     fn rows_at(&self, position: u64) -> Result<Generation, CoreError> {
         let mut replay = Replay::begin(self.now.shared.engine(), None, &self.config, 0)?;
-        let ((from, _), mut result) = (replay.positions(), Ok(()));
+        let (from, _) = replay.positions();
+        let mut result = Ok(());
         self.log.reader().read(from, position, |end, record| {
             result = replay.record(end, record);
             result.is_ok()

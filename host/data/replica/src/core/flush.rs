@@ -219,7 +219,8 @@ impl FlushJob {
                 _ => part.run(self.sync),
             })
         };
-        let (now, next) = (run(&self.now), run(&self.next));
+        let now = run(&self.now);
+        let next = run(&self.next);
         FlushOutcome { log, now, next }
     }
 }

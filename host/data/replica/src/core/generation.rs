@@ -57,7 +57,8 @@ enum Undo {
 impl Generation {
     /// Rows as an engine has them.
     pub(crate) fn load(engine: Arc<dyn KvBackend>, config: &CoreConfig) -> Result<(Self, Notes), CoreError> {
-        let (notes, known) = (Notes::load(&*engine)?, Known::load(&*engine)?);
+        let notes = Notes::load(&*engine)?;
+        let known = Known::load(&*engine)?;
         let saved = known.origins.next();
         let shared = Arc::new(Shared::new(engine, config, known.origins));
         let mut staging = Staging::default();
@@ -213,7 +214,8 @@ impl Generation {
         self.saved = next;
         let row = |number: u32| {
             let origin = state.origins.origin(number)?;
-            let (seq, unlogged) = (self.vector.get(&origin), self.unlogged.get(&origin));
+            let seq = self.vector.get(&origin);
+            let unlogged = self.unlogged.get(&origin);
             Some((number, OriginRow { origin, seq, unlogged }))
         };
         numbers.into_iter().filter_map(row).collect()

@@ -204,7 +204,8 @@ impl Pages {
         let from = request.from.clone().max(first_row());
         let vector = self.view.vector().clone();
         let enough = request.max_bytes.max(WORTH * vector.encode().len());
-        let (mut rows, mut bytes) = (Vec::new(), 0);
+        let mut rows = Vec::new();
+        let mut bytes = 0;
         let mut rest = Some(Range { from: from.clone(), to: Some(end_of_rows()), back: false });
         while let Some(range) = rest.take() {
             let page = engine_step(self.view.rows(), &range, STEP)?;

@@ -23,7 +23,8 @@ const OP_READS: usize = 2 << 10;
 impl Core {
     /// Applies what can be applied of some encoded batches, until the group has read enough.
     pub(super) fn ingest_all(&mut self, group: &mut Group, batches: Vec<Bytes>, now_ms: u64) -> Response {
-        let (mut out, mut rest) = (Ingested::default(), VecDeque::from(batches));
+        let mut out = Ingested::default();
+        let mut rest = VecDeque::from(batches);
         while group.read_for_peers < GROUP_READS
             && let Some(bytes) = rest.pop_front()
         {
@@ -73,11 +74,13 @@ impl Core {
             return VecDeque::new();
         }
         // A batch may release others, which may release more; each is applied before those that wait for it.
-        let (mut first, mut ready) = (Some((dot, bytes)), VecDeque::new());
+        let mut first = Some((dot, bytes));
+        let mut ready = VecDeque::new();
         while group.read_for_peers < GROUP_READS
             && let Some((dot, bytes)) = first.take().or_else(|| ready.pop_front())
         {
-            let (before, read) = (self.before(group), self.touched_bytes());
+            let before = self.before(group);
+            let read = self.touched_bytes();
             let applied = self.apply_within_limit(group, dot, bytes, now_ms);
             group.read_for_peers += self.touched_bytes() - read;
             match applied {

@@ -59,7 +59,8 @@ pub(crate) fn state_hash(shared: &Shared) -> Result<[u8; 32], DraftError> {
 
 /// The same hash of a view, for peers. Rows that do not match their checksum have none. Blocks, long.
 pub(super) fn digest(view: &StateView) -> Result<Told, StateError> {
-    let (mut hash, mut bytes) = (Sha256::new(), 0);
+    let mut hash = Sha256::new();
+    let mut bytes = 0;
     view.verify::<StateError>(&[Table::Rows], |(table, key, row)| {
         bytes += (ROW_COST + key.len() + row.len()) as u64;
         let name = [&[table as u8], &key[..]].concat();

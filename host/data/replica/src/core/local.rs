@@ -62,10 +62,12 @@ impl Core {
             }
             return Ok(CommitTicket { position, dot: None, bytes: 0 });
         }
-        let (seq, heads) = (self.knows().get(&origin) + 1, self.now.heads.clone());
+        let seq = self.knows().get(&origin) + 1;
+        let heads = self.now.heads.clone();
         let whole = Batch { origin, seq, hlc, heads, ops };
         whole.check().map_err(|error| invalid(&error.to_string()))?;
-        let (dot, bytes) = (whole.dot(), whole.encode());
+        let dot = whole.dot();
+        let bytes = whole.encode();
         let begin = group.frames.end();
         let position = group.push(Some((dot, &bytes)), Source::Own, &batch.local)?;
         if batch.syncs_first {

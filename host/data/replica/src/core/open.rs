@@ -37,7 +37,8 @@ impl Core {
         now_ms: u64,
     ) -> Result<Self, OpenError> {
         let disk = planted::disk(disk, |bug| config.has_bug(bug));
-        let (meta, found) = (Meta::new(config.node), Meta::of(&*disk, config.node)?);
+        let meta = Meta::new(config.node);
+        let found = Meta::of(&*disk, config.node)?;
         let next = generations.next().unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot read the rows of an unfinished state transfer; restarting it");
             None

@@ -30,7 +30,8 @@ impl Core {
     pub fn begin_recorded(&mut self) -> impl FnOnce() -> Result<Recorded, LogError> + use<> {
         let written = self.write_buffer();
         let end = if self.is_broken() { self.log.synced() } else { self.log.end() };
-        let (disk, segments) = (self.disk(), self.log.reader().segments());
+        let disk = self.disk();
+        let segments = self.log.reader().segments();
         let recorded = Recorded {
             node: self.config.node,
             segments: Vec::new(),

@@ -32,9 +32,12 @@ pub struct Prepared {
 impl Core {
     /// The work on a page that needs no core, and blocks. It gives none if the bytes are no page.
     pub fn prepare_page(&self, bytes: Bytes) -> impl FnOnce() -> Option<Box<Prepared>> + use<> {
-        let (shared, is_trusted) = (self.now.shared.clone(), !self.is_distrusted());
+        let shared = self.now.shared.clone();
+        let is_trusted = !self.is_distrusted();
         move || {
-            let (page, supplied, mut read) = (Page::decode(bytes).ok()?, Supplied::default(), 0);
+            let page = Page::decode(bytes).ok()?;
+            let supplied = Supplied::default();
+            let mut read = 0;
             let access = Access::new(&shared, &supplied, true);
             let unions = page.rows.iter().filter_map(|(name, content)| {
                 let Content::Text(theirs) = content else { return None };

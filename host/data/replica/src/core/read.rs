@@ -18,7 +18,9 @@ impl Core {
     pub fn begin_read(&mut self, read: Read, now: u64) -> ReadJob {
         match read {
             Read::Log { after, cursor, max_bytes } => {
-                let (written, log, shown) = (self.write_buffer(), self.log_reader(), self.vector());
+                let written = self.write_buffer();
+                let log = self.log_reader();
+                let shown = self.vector();
                 Box::new(move || {
                     match written.and_then(|()| log.batches_after(&after, &shown, cursor, max_bytes)) {
                         Ok(page) => Ok(Told::Log(Some(page))),

@@ -88,9 +88,11 @@ impl Rebuilder {
             merged.rows.know(*origin, seq, seq);
         }
         merged.publish(BUFFER_BYTES)?;
-        let (pages, mut next) = (Pages::of(theirs), Some(Bytes::new()));
+        let pages = Pages::of(theirs);
+        let mut next = Some(Bytes::new());
         while let Some(from) = next {
-            let (knows, needs) = (self.rows.vector.clone(), VersionVector::new());
+            let knows = self.rows.vector.clone();
+            let needs = VersionVector::new();
             let request = PageRequest { from, knows, needs, abridged: false, max_bytes: BUFFER_BYTES };
             let page = pages.page(&request).map_err(|error| match error {
                 StateError::Store(error) => error,
@@ -104,7 +106,8 @@ impl Rebuilder {
     }
 
     fn merge_page(&mut self, ours: &Generation, page: &Page) -> Result<(), OpenError> {
-        let (supplied, unions) = (Supplied::default(), Unions::new());
+        let supplied = Supplied::default();
+        let unions = Unions::new();
         let to = Some(page.to.clone().unwrap_or_else(end_of_rows));
         let mut rest = Some(Range { from: page.from.clone(), to, back: false });
         while let Some(mut range) = rest {

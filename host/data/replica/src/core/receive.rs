@@ -311,7 +311,8 @@ impl Core {
         match &mut self.incoming {
             // It may take the place of one that waits for batches which went with its sender.
             Some(incoming) if incoming.until == page.from => {
-                let (is_first, distrusted) = (page.from == first_row(), incoming.rule == Rule::Replace);
+                let is_first = page.from == first_row();
+                let distrusted = incoming.rule == Rule::Replace;
                 incoming.page = abridge::complete(page, &self.now.shared)?;
                 incoming.unions = unions;
                 incoming.abridged = incoming.page.is_some();
@@ -362,7 +363,8 @@ impl Core {
         let mut knows = self.now.vector.clone();
         knows.merge(&page.vector);
         for (origin, seq) in knows.iter() {
-            let (theirs, ours) = (page.vector.get(origin), self.now.vector.get(origin));
+            let theirs = page.vector.get(origin);
+            let ours = self.now.vector.get(origin);
             let by_rows = distrusted || theirs > ours;
             incoming.rows.know(*origin, seq, if by_rows { theirs } else { self.now.unlogged.get(origin) });
         }
@@ -418,7 +420,8 @@ impl Core {
     /// Does the next step of a state transfer.
     pub(super) fn go_on_with_transfer(&mut self) -> Result<(), CoreError> {
         self.log.write_buffer()?;
-        let (log_end, is_ahead) = (self.log.end(), self.is_transfer_ahead());
+        let log_end = self.log.end();
+        let is_ahead = self.is_transfer_ahead();
         let Some(incoming) = self.incoming.as_mut().filter(|_| !is_ahead) else { return Ok(()) };
         let done = match &incoming.page {
             // The batches that the page covers and this node lacks have been requested.

@@ -56,7 +56,8 @@ impl<'a> Replay<'a> {
 
     /// The log positions that the engines include, the least and the greatest.
     pub(super) fn positions(&self) -> (u64, u64) {
-        let (now, next) = (self.notes.position, self.incoming.as_ref().map(|(_, position)| *position));
+        let now = self.notes.position;
+        let next = self.incoming.as_ref().map(|(_, position)| *position);
         (now.min(next.unwrap_or(now)), now.max(next.unwrap_or(now)))
     }
 
@@ -107,7 +108,9 @@ impl<'a> Replay<'a> {
     /// Writes what was replayed to the engine. The log is synced as far as it is read.
     fn write(&mut self, end: u64) -> Result<(), CoreError> {
         let Some(frozen) = self.now.shared.freeze() else { return Ok(()) };
-        let (node, clock, sum) = (Some(self.config.node), self.clock.last(), self.now.sum);
+        let node = Some(self.config.node);
+        let clock = self.clock.last();
+        let sum = self.now.sum;
         let notes = Notes { node, position: end, clock, sum, filled: None };
         self.now.shared.engine().commit(notes.batch(&frozen, &self.now.take_changed()))?;
         self.now.shared.thaw();

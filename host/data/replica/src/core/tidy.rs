@@ -314,7 +314,8 @@ impl Core {
         if self.log.bytes() <= self.config.segment_bytes && self.saved.verified.is_none() {
             return (u64::MAX, true);
         }
-        let (spare, files) = (self.generations.spare(), self.now.shared.engine().disk_bytes());
+        let spare = self.generations.spare();
+        let files = self.now.shared.engine().disk_bytes();
         // A copy has no free pages, and an engine takes up to twice the size of its rows.
         let rows = self.live_bytes().map_or(files, |live| files.min(live.saturating_mul(2)));
         let all = spare.saturating_add(self.log.bytes());

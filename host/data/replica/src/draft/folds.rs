@@ -32,7 +32,8 @@ impl LocalBatch {
 
     /// The texts that it makes due, each with its update.
     fn due(&self, access: &Access<'_>) -> Vec<(Key, Bytes)> {
-        let (mut due, mut folded) = (Vec::new(), 0);
+        let mut due = Vec::new();
+        let mut folded = 0;
         for op in &self.ops {
             if let What::Text { update, .. } = &op.what
                 && let Ok(Some(bytes)) =

@@ -66,7 +66,8 @@ impl Draft {
         let system = Range { from: name::local(RESERVED_PREFIX.as_bytes()).into(), ..Range::default() };
         let system = Range { to: past(&system.from), ..system };
         self.access(|access| {
-            let (mut out, mut rest) = (Vec::new(), Some(names.clone()));
+            let mut out = Vec::new();
+            let mut rest = Some(names.clone());
             while let Some(range) = rest.take().filter(|_| out.len() < limit) {
                 let (rows, next) = access.rows(&range, limit - out.len(), false)?;
                 // The system's own are there for nobody; past all of them at once.

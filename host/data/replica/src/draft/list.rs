@@ -152,8 +152,10 @@ impl Draft {
         let order = |id: &Position| Ok::<_, DraftError>(lists::order(&self.stands(key, id)?, id));
         let from = after.map(|id| order(id).map(|order| next(&order))).transpose()?.unwrap_or_default();
         let to = before.map(order).transpose()?;
-        let (mut rest, limit) = (Range { from, to, back }, limit.max(1));
-        let (mut items, mut bytes): (Vec<(Position, Bytes)>, usize) = (Vec::new(), 0);
+        let mut rest = Range { from, to, back };
+        let limit = limit.max(1);
+        let mut items: Vec<(Position, Bytes)> = Vec::new();
+        let mut bytes: usize = 0;
         loop {
             let step = self.step.min(limit.saturating_add(1) - items.len());
             let part = self.elements(key, &rest, step)?;
@@ -266,7 +268,8 @@ impl Draft {
 
     /// Up to `limit` elements of a range of [orders](lists::order), as the turn sees them; fewer at its end.
     fn elements(&self, key: &Key, range: &Range, limit: usize) -> Result<Vec<Element>, DraftError> {
-        let (nothing, writes) = (BTreeSet::new(), self.writes(KIND, key));
+        let nothing = BTreeSet::new();
+        let writes = self.writes(KIND, key);
         let moved = self.moved.get(key).unwrap_or(&nothing);
         let is_gone = |id: &Position| writes.get(id.bytes()).is_some_and(|own| own.put.is_none());
         let hidden = |id: &Position| moved.contains(id) || is_gone(id);

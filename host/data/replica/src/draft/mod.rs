@@ -333,7 +333,8 @@ impl Miss {
     /// # Errors
     /// [`DraftError::Unavailable`] when storage cannot be read.
     pub fn load(self) -> Result<Loaded, DraftError> {
-        let (mut pages, mut left) = (Vec::with_capacity(self.wants.len()), self.enough);
+        let mut pages = Vec::with_capacity(self.wants.len());
+        let mut left = self.enough;
         for want in self.wants {
             let page = self.reader.shared.load(&want, left);
             let page = page.map_err(|error| DraftError::Unavailable(error.to_string()))?;
@@ -397,7 +398,8 @@ fn each<I, T>(
     items: impl IntoIterator<Item = I>,
     mut read: impl FnMut(I) -> Result<T, ApplyError>,
 ) -> Result<Vec<T>, ApplyError> {
-    let (mut all, mut missed) = (Vec::new(), false);
+    let mut all = Vec::new();
+    let mut missed = false;
     for item in items {
         match read(item) {
             Ok(found) => all.push(found),

@@ -43,7 +43,8 @@ pub(super) fn merged<V: Clone, W>(
 ) -> Result<Page<(Bytes, V)>, DraftError> {
     let limit = limit.max(1);
     let step = limit.saturating_add(1).min(step);
-    let (mut items, mut bytes): (Vec<(Bytes, V)>, usize) = (Vec::new(), 0);
+    let mut items: Vec<(Bytes, V)> = Vec::new();
+    let mut bytes: usize = 0;
     let mut rest = range.clone();
     loop {
         let rows = committed(&rest, step)?;

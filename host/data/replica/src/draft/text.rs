@@ -128,7 +128,8 @@ impl Draft {
     /// Returns false if the edit needs a rich document.
     fn plain_replace(&mut self, key: &Key, index: u32, len: u32, chunk: &str) -> Result<bool, DraftError> {
         if chunk.is_empty() {
-            let (bytes, size) = (removal_bytes(len), self.text_held(key)?.0.document.size());
+            let bytes = removal_bytes(len);
+            let size = self.text_held(key)?.0.document.size();
             let grows = if shrinks(key, &[len], size) || len == 0 { 0 } else { bytes };
             return self.text_edit(key, bytes, grows, |document| document.remove(index, len));
         }
@@ -487,7 +488,8 @@ impl Draft {
     fn text_fresh(&self, key: &Key) -> Result<Open, DraftError> {
         let shared = &self.reader.shared;
         let texts = &shared.texts;
-        let (writer, generation) = (shared.draw_origin(), shared.generation());
+        let writer = shared.draw_origin();
+        let generation = shared.generation();
         let new = || Open {
             document: Document::new(0),
             rich: None,

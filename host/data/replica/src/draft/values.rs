@@ -237,7 +237,8 @@ impl Draft {
             back: keys.back,
         };
         self.access(|access| {
-            let (mut out, mut rest) = (Vec::new(), Some(names.clone()));
+            let mut out = Vec::new();
+            let mut rest = Some(names.clone());
             while let Some(range) = rest.take().filter(|_| out.len() < limit) {
                 let (rows, next) = access.rows(&range, limit - out.len(), true)?;
                 for (row, head) in &rows {

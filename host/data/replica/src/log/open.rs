@@ -188,7 +188,8 @@ fn finish(
     segment_bytes: u64,
     end: Option<u64>,
 ) -> Log {
-    let (start, end) = (last.start, end.unwrap_or(last.first));
+    let start = last.start;
+    let end = end.unwrap_or(last.first);
     segments.push(Arc::new(last));
     let reader = Arc::new(LogReader::new(disk.clone(), segments, end));
     Log {

@@ -62,7 +62,8 @@ impl PinnedSegment {
         &self,
         mut visit: impl FnMut(u64, &[u8]) -> Result<bool, E>,
     ) -> Result<(), E> {
-        let (mut at, mut need) = (self.segment.first, FRAME_HEAD);
+        let mut at = self.segment.first;
+        let mut need = FRAME_HEAD;
         while at < self.end {
             let left = usize::try_from(self.end - at).unwrap_or(usize::MAX);
             let chunk = self.file.read_at(at - self.segment.start, need.max(CHUNK).min(left));

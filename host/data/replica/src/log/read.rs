@@ -99,7 +99,8 @@ pub(crate) struct LogReader {
 
 impl LogReader {
     pub(super) fn new(disk: Arc<dyn Disk>, segments: Vec<Arc<Segment>>, readable: u64) -> Self {
-        let (segments, readable) = (RwLock::new(segments), AtomicU64::new(readable));
+        let segments = RwLock::new(segments);
+        let readable = AtomicU64::new(readable);
         Self { disk, segments, index: Mutex::default(), unlogged: RwLock::default(), readable }
     }
 
@@ -274,7 +275,8 @@ impl LogReader {
         max_bytes: usize,
         is_wanted: impl Fn(Dot, Source) -> bool,
     ) -> Result<LogPage, LogError> {
-        let (mut batches, mut bytes) = (Vec::new(), 0);
+        let mut batches = Vec::new();
+        let mut bytes = 0;
         let next = self.read(from, self.readable.load(Ordering::Acquire), |end, record| {
             if let Some(batch) = record.batch
                 && BatchHeader::peek(&batch).is_ok_and(|header| is_wanted(header.dot(), record.source))

@@ -23,7 +23,8 @@ pub(super) fn has_record(file: &Arc<dyn DiskFile>, start: u64, from: u64) -> Res
 /// does.
 pub(super) fn synced_by_records(file: &Arc<dyn DiskFile>, start: u64, from: u64) -> Result<u64, LogError> {
     let bytes = read_all(&**file)?;
-    let (mut at, mut synced) = (usize::try_from(from).unwrap_or(usize::MAX), 0);
+    let mut at = usize::try_from(from).unwrap_or(usize::MAX);
+    let mut synced = 0;
     while let Some(next) = next_record(&bytes, start, at) {
         let record = record::decode_whole(bytes.slice(next.start + FRAME_HEAD..next.end));
         if let Ok((_, Some(unsynced))) = record {
@@ -123,7 +124,8 @@ pub fn salvage(disk: &dyn Disk, dir: &str, mut visit: impl FnMut(u64, Record)) -
         let (name, file) = open(disk, dir, start)?;
         let bytes = read_all(&*file)?;
         let header = segment::read_header(start, |len| Ok(bytes.slice(..len.min(bytes.len()))))?;
-        let (is_last, mut at) = (index + 1 == starts.len(), 0);
+        let is_last = index + 1 == starts.len();
+        let mut at = 0;
         let damage = |offset: u64| Damage { file: name.clone(), offset, position: start + offset };
         match header {
             Header::Good(segment) => at = usize::try_from(segment.first - start).unwrap_or(usize::MAX),
@@ -155,7 +157,8 @@ mod tests {
     use super::*;
 
     fn log(start: u64, records: &[&[u8]]) -> (Vec<u8>, Vec<Range<usize>>) {
-        let (mut out, mut places) = (b"header".to_vec(), Vec::new());
+        let mut out = b"header".to_vec();
+        let mut places = Vec::new();
         for record in records {
             let at = out.len();
             frame::put(&mut out, start, |out| {

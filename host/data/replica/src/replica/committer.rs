@@ -61,7 +61,8 @@ pub(super) fn start(
         let result = {
             let mut machine = inner.machine.lock();
             let result = machine.core.close();
-            let (leaving, last) = (machine.leaving(), machine.core.last_written());
+            let leaving = machine.leaving();
+            let last = machine.core.last_written();
             inner.publish(&machine.core, leaving);
             drop(machine);
             // Only the holder of the lock knows that no other process continues from here.

@@ -147,7 +147,9 @@ impl Replica {
     fn start(config: ReplicaConfig, core: Core, lock: Option<File>) -> Result<Self, OpenError> {
         // Opening syncs what it finds.
         let durable = Durable { position: core.position(), failed: None };
-        let ((syncs, sync), (flushes, flush), (folds, fold)) = (channel(), channel(), channel());
+        let (syncs, sync) = channel();
+        let (flushes, flush) = channel();
+        let (folds, fold) = channel();
         let inner = Arc::new(Inner {
             reader: core.reader(),
             queue: Arc::new(Queue::new(config.queue_bytes)),

@@ -259,7 +259,8 @@ mod tests {
 
     #[test]
     fn a_later_request_ends_a_long_deferral() {
-        let (mut state, start) = (State { patience: 1, ..State::default() }, Instant::now());
+        let mut state = State { patience: 1, ..State::default() };
+        let start = Instant::now();
         assert!(state.defers(start) && state.defers(start + Duration::from_micros(10)));
         assert!(!state.defers(start + Duration::from_secs(1)));
     }

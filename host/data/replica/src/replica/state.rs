@@ -119,7 +119,8 @@ impl Replica {
         if let Request::Peer(Ask::TakePage(page)) = &request {
             // The committer must not wait for the checksum of all rows, nor the caller's thread for the committer's lock.
             // The committer reads the result.
-            let (inner, page) = (self.inner.clone(), page.clone());
+            let inner = self.inner.clone();
+            let page = page.clone();
             let prepared = tokio::task::spawn_blocking(move || {
                 let (unchecked, prepare) = {
                     let core = &mut inner.machine.lock().core;

@@ -31,7 +31,8 @@ pub(super) struct Leases(Mutex<Vec<Weak<Lease>>>);
 impl Leases {
     /// One for a page that is about to be read. Under the state's lock no engine is being replaced.
     pub(super) fn grant(&self, want: &Want, _locked: &State) -> Arc<Lease> {
-        let (lease, mut all) = (Arc::new(Lease { want: want.clone(), revoked: false.into() }), self.0.lock());
+        let lease = Arc::new(Lease { want: want.clone(), revoked: false.into() });
+        let mut all = self.0.lock();
         if all.len() == all.capacity() {
             all.retain(|lease| lease.strong_count() > 0);
             // Or the next one would look at all of them again.

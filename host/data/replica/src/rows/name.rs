@@ -173,7 +173,8 @@ mod tests {
     proptest! {
         #[test]
         fn names_lead_back_and_keep_the_order(a: Vec<u8>, b: Vec<u8>, sa: Vec<u8>, sb: Vec<u8>) {
-            let (x, y) = (row(&a, &sa), row(&b, &sb));
+            let x = row(&a, &sa);
+            let y = row(&b, &sb);
             prop_assert_eq!(x.cmp(&y), (&a, &sa).cmp(&(&b, &sb)));
             let (kind, key, sub) = parse(&x).unwrap();
             prop_assert_eq!((kind, key.as_bytes(), sub), (Kind::Set, &a[..], &sa[..]));

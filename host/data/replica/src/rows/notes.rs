@@ -87,7 +87,8 @@ impl Notes {
             found => return Err(numax_crdt::CodecError::Version { found, known: VERSION }),
         }
         let node = if reader.u8(WHAT)? > 0 { Some(NodeId(reader.array(WHAT)?)) } else { None };
-        let (position, clock) = (reader.varint(WHAT)?, Hlc::from_u64(reader.u64(WHAT)?));
+        let position = reader.varint(WHAT)?;
+        let clock = Hlc::from_u64(reader.u64(WHAT)?);
         let sum = reader.u64(WHAT)?;
         let filled = match reader.remaining() {
             0 => None,

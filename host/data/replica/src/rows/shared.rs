@@ -393,7 +393,8 @@ mod tests {
         flush(&shared);
         // A reader reads "old" from the engine; before it comes back, the row is written and flushed, and pushed
         // out of the cache.
-        let (epoch, stale) = (shared.state().epoch, engine_get(&*shared.engine(), &row).unwrap());
+        let epoch = shared.state().epoch;
+        let stale = engine_get(&*shared.engine(), &row).unwrap();
         put("new");
         flush(&shared);
         shared.state_mut().cache = Cache::new(100, 1 << 20);
@@ -401,7 +402,8 @@ mod tests {
         assert_eq!(shared.get_blocking(&row).unwrap(), Some("new".into()));
         // Within one epoch the overlay says what counts.
         put("newer");
-        let (epoch, stale) = (shared.state().epoch, engine_get(&*shared.engine(), &row).unwrap());
+        let epoch = shared.state().epoch;
+        let stale = engine_get(&*shared.engine(), &row).unwrap();
         assert_eq!(shared.admit(&row, stale, epoch), Some("newer".into()));
     }
 

@@ -197,7 +197,8 @@ impl Staging {
     /// leaves the area empty. Returns by how much the sum of all rows changes.
     pub(crate) fn publish(&mut self, shared: &Shared, position: u64) -> u64 {
         let Touched { rows, names, .. } = self.rows.get_mut();
-        let (mut change, mut grown) = (0_u64, 0);
+        let mut change = 0_u64;
+        let mut grown = 0;
         // Before the lock is taken, for which readers wait.
         for row in &*rows {
             let (Some(old), Some((Table::Rows, key))) = (&row.committed, table_and_key(row.name(names)))

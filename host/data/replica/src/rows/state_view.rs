@@ -31,7 +31,8 @@ impl StateView {
     /// # Errors
     /// The engine's.
     pub fn new(rows: Arc<dyn KvRead>) -> Result<Self, KvError> {
-        let (notes, known) = (Notes::load(&*rows)?, Known::load(&*rows)?);
+        let notes = Notes::load(&*rows)?;
+        let known = Known::load(&*rows)?;
         Ok(Self { rows, notes, known })
     }
 
@@ -180,7 +181,8 @@ impl StateView {
     /// # Errors
     /// The engine's.
     pub fn sizes(&self) -> Result<[(u64, u64); Kind::ALL.len() + Kind::EXTENDED.len()], KvError> {
-        let (mut sizes, mut previous) = ([(0, 0); Kind::ALL.len() + Kind::EXTENDED.len()], None);
+        let mut sizes = [(0, 0); Kind::ALL.len() + Kind::EXTENDED.len()];
+        let mut previous = None;
         for_each_row(&*self.rows, Table::Rows, |row, value| {
             let name = [&[Table::Rows as u8], &row[..]].concat();
             if let Some((kind, key, _)) = name::parse(&name)

@@ -41,7 +41,8 @@ impl Keys {
             Bytes::from(kind.map_or_else(|| name::local(key), |kind| name::key_prefix(kind, key)))
         };
         let range = |from, to| Range { from, to, back: false };
-        let (from, reserved) = (name(&self.start), name(RESERVED_PREFIX));
+        let from = name(&self.start);
+        let reserved = name(RESERVED_PREFIX);
         match kind {
             _ if self.below && reserved.len() > from.len() && reserved.starts_with(&from) => {
                 let behind = range(past(&reserved).unwrap_or_default(), past(&from));
@@ -64,7 +65,8 @@ pub(crate) fn stored(shared: &Shared, mut ranges: Vec<Range>, enough: u64) -> Re
     while let Some(mut range) = ranges.pop().filter(|_| bytes < enough) {
         // Those in memory first: then a flush hides none, and nothing has to be read again however much others write.
         let mut newer: BTreeMap<_, _> = {
-            let (state, empty) = (shared.state(), Overlay::default());
+            let state = shared.state();
+            let empty = Overlay::default();
             let frozen = state.frozen.as_deref().unwrap_or(&empty);
             let rows = overlaid(state.active.range(&range), frozen.range(&range), false).take(PAGE + 1);
             rows.map(|(name, row)| (name.clone(), row.as_ref().map_or(0, |row| size(name, row)))).collect()

@@ -85,7 +85,8 @@ impl<'a> Access<'a> {
     pub(crate) fn rows(&self, range: &Range, limit: usize, heads: bool) -> Result<Part, RowError> {
         let limit = limit.max(1);
         let mut out: Vec<(Bytes, Bytes)> = Vec::new();
-        let (mut range, mut bytes) = (range.clone(), 0);
+        let mut range = range.clone();
+        let mut bytes = 0;
         loop {
             let (rows, rest) = self.step(&range, limit - out.len(), heads)?;
             bytes += rows.iter().map(|(name, row)| name.len() + row.len()).sum::<usize>();

@@ -291,7 +291,8 @@ mod tests {
 
     /// A document that takes little in storage, and at least two bytes for each of so many units in memory.
     fn keep(texts: &Texts, name: &str, units: usize) -> Key {
-        let (key, mut document) = (Key::new(name.to_string()).unwrap(), Document::new(1));
+        let key = Key::new(name.to_string()).unwrap();
+        let mut document = Document::new(1);
         document.insert(0, &"x".repeat(units)).unwrap();
         texts.keep(
             &key,
@@ -310,7 +311,8 @@ mod tests {
     #[test]
     fn documents_are_kept_by_their_memory_and_the_last_one_always() {
         let texts = Texts::new(128 << 20);
-        let (small, other) = (keep(&texts, "small", 10), keep(&texts, "other", 10));
+        let small = keep(&texts, "small", 10);
+        let other = keep(&texts, "other", 10);
         assert!(texts.take(&other).is_some());
         let large = keep(&texts, "large", 80 << 20);
         assert!(texts.take(&small).is_none() && texts.take(&large).is_some());

@@ -116,7 +116,8 @@ fn an_overflow_found_at_commit_refuses_that_batch_alone() {
             draft.register_set(&key("r"), bytes("v")).unwrap();
         })
     };
-    let (one, two) = (make(&node), make(&node));
+    let one = make(&node);
+    let two = make(&node);
     let other = node.batch(|draft| draft.counter_increment(&key("other"), 1).unwrap());
     let seq = |node: &Node| node.core.vector().get(&node.core.origin().unwrap());
     let outcome = node.group(vec![Request::Commit(one), Request::Commit(two), Request::Commit(other)]);
@@ -135,7 +136,8 @@ fn compare_and_set_compares_what_is_committed() {
     let mut node = Node::new(1);
     let mut cas = |expected: Option<&str>, value: &str| {
         let expected = expected.map(bytes);
-        let (kind, field) = (Kind::Register, bytes(""));
+        let kind = Kind::Register;
+        let field = bytes("");
         let request = Request::CompareAndSet {
             kind,
             key: key("r"),
@@ -215,7 +217,8 @@ fn notices_say_what_changed_in_log_order() {
 
 #[test]
 fn a_listing_passes_over_thousands_of_removals_that_are_not_flushed() {
-    let (mut node, name) = (Node::new(1), |number: usize| bytes(&format!("{number:04}")));
+    let mut node = Node::new(1);
+    let name = |number: usize| bytes(&format!("{number:04}"));
     let add = |node: &mut Node, step| {
         node.commit(|draft| (0..5000).step_by(step).for_each(|n| draft.set_add(&key("s"), name(n)).unwrap()));
     };

@@ -161,7 +161,8 @@ impl Node {
 
     /// Every batch in the log, in order.
     pub fn log(&mut self) -> Vec<Bytes> {
-        let (mut batches, mut cursor) = (Vec::new(), None);
+        let mut batches = Vec::new();
+        let mut cursor = None;
         loop {
             let page = self.core.log_page(cursor, 1 << 20).unwrap();
             batches.extend(page.batches);
@@ -174,7 +175,8 @@ impl Node {
 
     /// Takes all batches that another has and this one lacks.
     pub fn pull(&mut self, from: &mut Node) -> Result<(), LogError> {
-        let (vector, mut cursor) = (self.core.vector(), None);
+        let vector = self.core.vector();
+        let mut cursor = None;
         loop {
             let page = from.core.batches_after(&vector, cursor, 1 << 16)?;
             let ingested = self.ingest(page.batches);

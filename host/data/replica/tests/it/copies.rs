@@ -27,7 +27,8 @@ fn fill(node: &mut Node, from: u64, to: u64) {
 
 #[test]
 fn an_old_copy_that_is_put_back_gets_what_it_lacks_and_brings_nothing_back() {
-    let (mut node, mut peer) = (Node::new(1), Node::new(2));
+    let mut node = Node::new(1);
+    let mut peer = Node::new(2);
     fill(&mut node, 0, 10);
     node.core.flush(true).unwrap();
     exchange(&mut [&mut node, &mut peer]);
@@ -52,7 +53,8 @@ fn an_old_copy_that_is_put_back_gets_what_it_lacks_and_brings_nothing_back() {
 
 #[test]
 fn two_copies_that_run_at_once_are_two_writers() {
-    let (mut one, mut peer) = (Node::new(1), Node::new(2));
+    let mut one = Node::new(1);
+    let mut peer = Node::new(2);
     fill(&mut one, 0, 5);
     let mut two = one.copy();
     fill(&mut one, 5, 10);
@@ -64,7 +66,8 @@ fn two_copies_that_run_at_once_are_two_writers() {
 
 #[test]
 fn a_node_that_comes_back_after_a_year_removes_what_was_removed_meanwhile() {
-    let (mut away, mut here) = (Node::new(1), Node::new(2));
+    let mut away = Node::new(1);
+    let mut here = Node::new(2);
     fill(&mut away, 0, 50);
     exchange(&mut [&mut away, &mut here]);
     // It goes on writing, alone.
@@ -217,7 +220,8 @@ fn a_write_of_unknown_fate_uses_up_the_name() {
 
 #[test]
 fn a_lost_tail_comes_back_from_peers() {
-    let (mut node, mut peer) = (Node::with(config(1, Durability::default())), Node::new(2));
+    let mut node = Node::with(config(1, Durability::default()));
+    let mut peer = Node::new(2);
     node.commit(|draft| draft.counter_increment(&key("n"), 1).unwrap());
     node.core.sync().unwrap();
     let lost = node.commit(|draft| draft.counter_increment(&key("n"), 1).unwrap());
@@ -233,7 +237,8 @@ fn a_lost_tail_comes_back_from_peers() {
 #[test]
 fn turns_never_leave_by_half() {
     for durability in [Durability::default(), Durability::None] {
-        let (mut node, mut peer) = (Node::with(config(1, durability)), Node::new(2));
+        let mut node = Node::with(config(1, durability));
+        let mut peer = Node::new(2);
         let plain = node.commit(|draft| draft.register_set(&key("r"), bytes("0")).unwrap());
         assert_eq!(node.core.vector(), vector(&[plain.dot.unwrap()]));
         // Peers can give the one half back after a power cut, and nobody the other.
@@ -257,7 +262,8 @@ fn turns_never_leave_by_half() {
 
 #[test]
 fn a_batch_that_syncs_first_reaches_no_peer_before_the_sync() {
-    let (mut node, mut peer) = (Node::with(config(1, Durability::default())), Node::new(2));
+    let mut node = Node::with(config(1, Durability::default()));
+    let mut peer = Node::new(2);
     let mut batch = node.batch(|draft| draft.register_set(&key("r"), bytes("1")).unwrap());
     batch.sync_first();
     node.one(Request::Commit(batch)).unwrap();
@@ -306,7 +312,8 @@ fn who_ends_in_order_leaves_the_next_process_the_name_and_nobody_takes_it_twice(
     }
     // No other test has this node.
     let node = NodeId(std::array::from_fn(|at| std::process::id().to_le_bytes()[at % 4] ^ at as u8));
-    let (dir, copied) = (TempDir::new().unwrap(), TempDir::new().unwrap());
+    let dir = TempDir::new().unwrap();
+    let copied = TempDir::new().unwrap();
     let config =
         |dir: &TempDir| ReplicaConfig { engine: Engine::Redb, ..ReplicaConfig::new(dir.path(), node) };
     let first = once(&config(&dir));

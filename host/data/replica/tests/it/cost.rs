@@ -120,7 +120,8 @@ impl World {
         let engine = Arc::new(Counting::default());
         let config = CoreConfig { cache_rows: 0, ..config(1, Durability::Fsync) };
         let core = Core::open(config, Arc::new(MemDisk::new()), Arc::new(One(engine.clone())), NOW).unwrap();
-        let (mut world, mut ids) = (Self { core, engine, ids: Vec::new() }, Vec::new());
+        let mut world = Self { core, engine, ids: Vec::new() };
+        let mut ids = Vec::new();
         for from in (0..size).step_by(3000) {
             world.run(&mut |draft| {
                 for n in from..size.min(from + 3000) {
@@ -158,11 +159,18 @@ type Turn = (&'static str, Box<dyn FnMut(&mut Draft)>);
 
 /// Turns of one operation each, in the middle of the value where there is one.
 fn turns(size: usize, ids: &[Position]) -> Vec<Turn> {
-    let (s, m, l) = (|| key("s"), || key("m"), || key("l"));
+    let s = || key("s");
+    let m = || key("m");
+    let l = || key("l");
     let new = move || Bytes::from(format!("{:08}x", size / 2));
     let old = move || entry(size / 2 - 1);
-    let (at, gone) = (ids[size / 2].clone(), ids[size / 2 - 1].clone());
-    let (a, b, c, d, e) = (at.clone(), at.clone(), at.clone(), at.clone(), at);
+    let at = ids[size / 2].clone();
+    let gone = ids[size / 2 - 1].clone();
+    let a = at.clone();
+    let b = at.clone();
+    let c = at.clone();
+    let d = at.clone();
+    let e = at;
     vec![
         ("set: add", Box::new(move |d| d.set_add(&s(), new()).unwrap())),
         ("set: contains", Box::new(move |d| assert!(d.set_contains(&s(), &old()).unwrap()))),
@@ -208,10 +216,12 @@ fn the_cost_of_an_operation_does_not_grow_with_the_value() {
 
 /// Batches of so many processes, each of which had seen the one before.
 fn processes(count: usize) -> Vec<Bytes> {
-    let (mut heads, mut all) = (Vec::new(), Vec::new());
+    let mut heads = Vec::new();
+    let mut all = Vec::new();
     for start in 1..=count as u64 {
         let hlc = Hlc::from_parts(NOW, 0);
-        let (row, put) = (RowName::Named(Bytes::new()), Some(Put { hlc, value: entry(1) }));
+        let row = RowName::Named(Bytes::new());
+        let put = Some(Put { hlc, value: entry(1) });
         let ops = vec![Op { kind: Kind::Register, key: key("r"), row, takes: heads.clone(), put }];
         let batch = Batch { origin: Origin { node: NodeId([9; 32]), start }, seq: 1, hlc, heads, ops };
         heads = vec![batch.dot()];
@@ -254,7 +264,8 @@ fn costs_after(origins: usize) -> [u64; 5] {
 
 #[test]
 fn the_cost_of_commits_and_flushes_does_not_grow_with_the_processes_that_have_written() {
-    let (few, many) = (costs_after(5), costs_after(400));
+    let few = costs_after(5);
+    let many = costs_after(400);
     println!("{few:?} {many:?}");
     // A vector of 400 has more than 20,000 bytes.
     assert!(few.iter().zip(many).all(|(few, many)| many <= few + few / 10), "{few:?} and {many:?}");
@@ -262,7 +273,8 @@ fn the_cost_of_commits_and_flushes_does_not_grow_with_the_processes_that_have_wr
 
 #[test]
 fn a_page_of_large_entries_loads_few_more_than_it_has() {
-    let (mut world, large) = (World::new(0), Bytes::from(vec![0; 900_000]));
+    let mut world = World::new(0);
+    let large = Bytes::from(vec![0; 900_000]);
     for n in 0..100 {
         world.run(&mut |draft| {
             draft.map_set(&key("m"), &entry(n), large.clone()).unwrap();
@@ -309,7 +321,8 @@ fn a_draft_knows_the_memory_that_it_takes() {
         let mut draft = Draft::new(world.core.reader(), 1);
         draft.load_inline(true);
         let taken = measure(|| (0..2000).for_each(|n| write(&mut draft, &key(&n.to_string())).unwrap()));
-        let (taken, known) = (taken.bytes_current as usize, draft.memory());
+        let taken = taken.bytes_current as usize;
+        let known = draft.memory();
         assert!(
             taken <= known + 10_000 && known <= 4 * taken,
             "write {number}: takes {taken}, knows {known}"

@@ -107,7 +107,8 @@ fn crash_at(operation: u64, durability: Durability, survives: Survives) -> bool 
     let faults = Faults::new(FaultPlan { crash_at: Some(operation), ..FaultPlan::default() });
     let disk = MemDisk::with_faults(faults.clone());
     let rows = MemGenerations::with_faults(faults.clone());
-    let (mut seen, config) = (Seen::default(), small(durability));
+    let mut seen = Seen::default();
+    let config = small(durability);
     if let Ok(mut node) = Node::open(config.clone(), disk.clone(), rows.clone()) {
         run(&mut node.core, &mut seen);
     }

@@ -15,8 +15,9 @@ fn a_full_disk_refuses_the_group_and_leaves_no_trace() {
     for durability in [Durability::Fsync, Durability::default()] {
         let (mut node, faults) = node_with(durability);
         node.commit(|d| d.counter_increment(&key("n"), 1).unwrap());
-        let (position, vector, hash) =
-            (node.core.position(), node.core.vector(), node.core.state_hash().unwrap());
+        let position = node.core.position();
+        let vector = node.core.vector();
+        let hash = node.core.state_hash().unwrap();
         for room in [0, 1, 8, 30] {
             faults.set_plan(FaultPlan { space_left: Some(room), ..FaultPlan::default() });
             let batches: Vec<Request> = (0..3)
@@ -129,7 +130,9 @@ fn what_was_visible_and_not_synced_is_taken_back_wherever_the_engine_is() {
                 node.core.flush(n % 2 == 0).unwrap();
             }
         }
-        let (safe, vector, position) = (shown(&node), node.core.vector(), node.core.position());
+        let safe = shown(&node);
+        let vector = node.core.vector();
+        let position = node.core.position();
         let reader = node.core.reader();
         let mark = reader.mark();
         let before = reader.seen(mark);
@@ -160,7 +163,8 @@ fn what_was_visible_and_not_synced_is_taken_back_wherever_the_engine_is() {
             let outcome = flush.run();
             node.core.finish_flush(&flush, outcome).unwrap();
         }
-        let (hash, counter) = (node.core.state_hash().unwrap(), node.counter("n"));
+        let hash = node.core.state_hash().unwrap();
+        let counter = node.counter("n");
         let node = node.crash(Survives::SyncedOnly).unwrap();
         assert_eq!((node.core.state_hash().unwrap(), node.counter("n")), (hash, counter), "{what}");
     }

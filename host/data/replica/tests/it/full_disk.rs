@@ -74,7 +74,8 @@ fn soon<E: std::fmt::Display>(mut attempt: impl FnMut() -> Result<(), E>) {
 
 /// Gives one replica everything that the other has and it lacks.
 fn send(from: &Replica, to: &Replica) -> Result<(), CommitError> {
-    let (mut cursor, vector) = (None, to.vector());
+    let mut cursor = None;
+    let vector = to.vector();
     loop {
         let page = from.batches_after(&vector, cursor, 1 << 20).unwrap();
         run(to.ingest(page.batches))?;
@@ -98,7 +99,8 @@ fn a_full_disk_refuses_writes_and_nothing_else() {
             ReplicaConfig { engine: Engine::Redb, ..ReplicaConfig::new(elsewhere.path(), NodeId([2; 32])) };
         let peer = Replica::open(peer).unwrap();
         let replica = Replica::open(config(&dir, engine)).unwrap();
-        let (mut written, mut last) = (0, Vec::new());
+        let mut written = 0;
+        let mut last = Vec::new();
         let refused = loop {
             let before = replica.vector();
             match write(&replica, written) {
@@ -127,7 +129,8 @@ fn a_full_disk_refuses_writes_and_nothing_else() {
         // A checkpoint that was being made gives its room back when it finds the disk full, which may be at any time.
         disk.fill(0);
         std::thread::sleep(Duration::from_millis(20));
-        let (sent, free) = (send(&peer, &replica), Space::of(disk.path()).unwrap().free);
+        let sent = send(&peer, &replica);
+        let free = Space::of(disk.path()).unwrap().free;
         assert!(matches!(sent, Err(CommitError::Unavailable(_))) || free > MIB, "{engine}: {sent:?}");
         // It can be started on a full disk, as long as what is kept for that is there.
         let _ = run(replica.shutdown());
@@ -193,7 +196,8 @@ fn what_a_start_on_a_full_disk_finds_survives_a_power_cut() {
             node.disk.faults().set_plan(FaultPlan { fail_sync: Some(0), ..FaultPlan::default() });
             node.core.sync().unwrap_err();
         }
-        let (disk, rows) = (node.disk.crash(Survives::Everything), node.rows.crash(Survives::Everything));
+        let disk = node.disk.crash(Survives::Everything);
+        let rows = node.rows.crash(Survives::Everything);
         // There is no room for a copy of the last segment.
         disk.faults().set_plan(FaultPlan { space_left: Some(1_000), ..FaultPlan::default() });
         let node = Node::open(node.config, disk, rows).unwrap();
@@ -256,7 +260,8 @@ impl Stepped {
         let dir = disk.path();
         let room = Arc::new(Room::watch(dir, Reserve::default()));
         let rows = FsGenerations::open(&dir.join("rows"), Engine::default(), Some(room.clone())).unwrap();
-        let (log, config) = (FsDisk::within(dir, room).unwrap(), config(dir, Engine::default()).core);
+        let log = FsDisk::within(dir, room).unwrap();
+        let config = config(dir, Engine::default()).core;
         let core = Core::open(config, Arc::new(log), Arc::new(rows), NOW).unwrap();
         Self { machine: Machine::new(core), now: 0, due: Vec::new(), disk, is_tight: false }
     }

@@ -9,7 +9,9 @@ use crate::common::{NOW, Node, bytes, config, dot, exchange, key, vector};
 
 /// Batches of two nodes that have seen each other's.
 fn chain() -> (Vec<Bytes>, [u8; 32]) {
-    let (mut one, mut two, mut all) = (Node::new(1), Node::new(2), Vec::new());
+    let mut one = Node::new(1);
+    let mut two = Node::new(2);
+    let mut all = Vec::new();
     for n in 0..10 {
         let name = format!("{}", n % 3);
         let (writer, other) = if n % 2 == 0 { (&mut one, &mut two) } else { (&mut two, &mut one) };
@@ -31,7 +33,8 @@ fn batches_wait_for_what_their_writer_had_seen_and_are_applied_once() {
         batches.rotate_left(turn);
         batches.reverse();
         let mut node = Node::new(3);
-        let (mut applied, mut duplicates) = (0, 0);
+        let mut applied = 0;
+        let mut duplicates = 0;
         for batch in batches.iter().chain(&all) {
             let before = node.elements("s");
             let ingested = node.ingest(vec![batch.clone()]);
@@ -105,7 +108,8 @@ fn a_family_that_is_not_known_is_applied_and_passed_on_like_any_other() {
         heads: takes.clone(),
         ops: vec![op(2, "a", takes, None)],
     };
-    let (mut one, mut two) = (Node::new(1), Node::new(2));
+    let mut one = Node::new(1);
+    let mut two = Node::new(2);
     assert_eq!(one.ingest(vec![first.encode(), second.encode()]).applied, 2);
     one.commit(|draft| draft.register_set(&key("r"), bytes("what follows is taken too")).unwrap());
     let one = &mut one.crash(Survives::SyncedOnly).unwrap();
@@ -118,7 +122,8 @@ fn a_family_that_is_not_known_is_applied_and_passed_on_like_any_other() {
 
 #[test]
 fn a_clock_that_is_ahead_is_reported_and_not_followed() {
-    let (mut ahead, mut node) = (Node::new(1), Node::new(2));
+    let mut ahead = Node::new(1);
+    let mut node = Node::new(2);
     let year = 365 * 86_400_000;
     let set =
         |node: &Node, text: &str| node.batch(|draft| draft.register_set(&key("r"), bytes(text)).unwrap());
@@ -137,7 +142,8 @@ fn a_clock_that_is_ahead_is_reported_and_not_followed() {
 
 #[test]
 fn a_register_that_is_cleared_shows_what_was_written_at_the_same_time() {
-    let (mut one, mut two) = (Node::new(1), Node::new(2));
+    let mut one = Node::new(1);
+    let mut two = Node::new(2);
     one.commit(|draft| draft.register_set(&key("r"), bytes("old")).unwrap());
     exchange(&mut [&mut one, &mut two]);
     one.commit(|draft| draft.register_clear(&key("r")).unwrap());
@@ -156,7 +162,8 @@ fn a_register_that_is_cleared_shows_what_was_written_at_the_same_time() {
 
 #[test]
 fn a_default_gives_way_to_what_others_wrote_before() {
-    let (mut old, mut new) = (Node::new(1), Node::new(2));
+    let mut old = Node::new(1);
+    let mut new = Node::new(2);
     old.commit(|draft| {
         draft.register_set(&key("title"), bytes("chosen")).unwrap();
         draft.map_set(&key("m"), b"f", bytes("chosen")).unwrap();

@@ -75,7 +75,8 @@ fn a_key_is_taken_up_to_its_limit_by_every_family() {
 
 #[test]
 fn a_listing_goes_on_behind_the_longest_key() {
-    let (mut node, longest) = (Node::new(1), "k".repeat(MAX_KEY));
+    let mut node = Node::new(1);
+    let longest = "k".repeat(MAX_KEY);
     node.commit(|draft| {
         for name in [&longest, "z"] {
             draft.counter_increment(&key(name), 1).unwrap();
@@ -96,7 +97,8 @@ fn fill(node: &mut Node, fields: u8) -> Vec<Bytes> {
 
 #[test]
 fn a_turn_replaces_so_many_bytes_and_weighs_by_them() {
-    let (mut node, map) = (Node::new(1), key("m"));
+    let mut node = Node::new(1);
+    let map = key("m");
     fill(&mut node, 70);
     let removal: fn(&mut Draft, &Key, &[u8]) -> _ = Draft::map_remove;
     for write in [removal, |draft, map, field| draft.map_set(map, field, Bytes::new())] {
@@ -127,7 +129,8 @@ fn a_turn_is_refused_whose_rows_have_grown_by_far_before_its_commit() {
 fn removals_of_a_peer_are_applied_in_groups_that_read_little() {
     // Backwards they all wait for the last that comes.
     for backwards in [false, true] {
-        let (mut node, mut peer) = (Node::new(1), Node::new(2));
+        let mut node = Node::new(1);
+        let mut peer = Node::new(2);
         peer.ingest(fill(&mut node, 20));
         let remove =
             |field| node.commit(|draft| draft.map_remove(&key("m"), &[field]).unwrap()).bytes.clone();
@@ -145,7 +148,8 @@ fn removals_of_a_peer_are_applied_in_groups_that_read_little() {
 
 #[test]
 fn a_group_takes_only_some_thousand_operations_of_peers() {
-    let (mut node, mut peer) = (Node::new(1), Node::new(2));
+    let mut node = Node::new(1);
+    let mut peer = Node::new(2);
     let keys = Vec::from_iter((0..5000).map(|n| key(&n.to_string())));
     let write = |_| {
         node.commit(|draft| keys.iter().for_each(|key| draft.register_set(key, "".into()).unwrap()))
@@ -161,7 +165,9 @@ fn a_group_takes_only_some_thousand_operations_of_peers() {
 
 #[test]
 fn long_names_count_as_they_are_stored_and_not_as_they_travel() {
-    let (mut node, mut peer, long) = (Node::new(1), Node::new(2), key(&"\0".repeat(8000)));
+    let mut node = Node::new(1);
+    let mut peer = Node::new(2);
+    let long = key(&"\0".repeat(8000));
     let write = |batch| {
         let add = |draft: &mut Draft| {
             (0..=255).for_each(|n| draft.map_set(&long, &[batch, n], Bytes::new()).unwrap())
@@ -176,7 +182,8 @@ fn long_names_count_as_they_are_stored_and_not_as_they_travel() {
 
 #[test]
 fn a_group_takes_few_small_writes_that_meet_a_large_concurrent_value() {
-    let (mut node, mut peer) = (Node::new(1), Node::new(2));
+    let mut node = Node::new(1);
+    let mut peer = Node::new(2);
     peer.commit(|draft| draft.register_set(&key("r"), vec![0; 1_000_000].into()).unwrap());
     let write = |n| node.commit(|draft| draft.register_set(&key("r"), vec![n].into()).unwrap()).bytes.clone();
     let answer = peer.one(Request::Peer(Ask::Ingest((0..100).map(write).collect())));

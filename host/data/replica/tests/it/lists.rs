@@ -87,7 +87,8 @@ fn an_id_that_is_made_up_closes_no_end_of_the_list() {
 
 #[test]
 fn who_is_moved_keeps_its_id_and_its_value() {
-    let (mut one, mut two) = (Node::new(1), Node::new(2));
+    let mut one = Node::new(1);
+    let mut two = Node::new(2);
     let mut ids = Vec::new();
     one.commit(|draft| ids = push(draft, "abcde"));
     exchange(&mut [&mut one, &mut two]);
@@ -119,7 +120,8 @@ fn who_is_moved_keeps_its_id_and_its_value() {
 #[test]
 fn what_each_inserts_in_a_row_stays_together_also_where_two_parts_meet() {
     for backwards in [false, true] {
-        let (mut one, mut two) = (Node::new(1), Node::new(2));
+        let mut one = Node::new(1);
+        let mut two = Node::new(2);
         let mut ends = Vec::new();
         one.commit(|draft| ends = push(draft, "[]"));
         exchange(&mut [&mut one, &mut two]);
@@ -143,7 +145,8 @@ fn what_each_inserts_in_a_row_stays_together_also_where_two_parts_meet() {
         assert!(text.contains("aaaaaaaa") && text.contains("bbbbbbbb"), "{text}");
     }
     // Each part grows on its own side.
-    let (mut one, mut two) = (Node::new(1), Node::new(2));
+    let mut one = Node::new(1);
+    let mut two = Node::new(2);
     let mut ids = Vec::new();
     one.commit(|draft| ids = push(draft, "AB"));
     exchange(&mut [&mut one, &mut two]);
@@ -167,7 +170,8 @@ fn pages_go_both_ways_and_between_elements() {
     push(&mut draft, "!");
     let want = format!("{}a!", &all[1..]);
     for back in [false, true] {
-        let (mut found, mut at): (Vec<Bytes>, Option<Position>) = (Vec::new(), None);
+        let mut found: Vec<Bytes> = Vec::new();
+        let mut at: Option<Position> = None;
         loop {
             let (after, before) = if back { (None, at.as_ref()) } else { (at.as_ref(), None) };
             let page = draft.list_entries(&key("l"), after, before, back, 70).unwrap();

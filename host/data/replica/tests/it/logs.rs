@@ -172,7 +172,9 @@ fn a_peer_gets_what_it_lacks_in_pages_and_from_a_near_place() {
     let origin = node.core.origin().unwrap();
     for known in [0, 1, 57, 99, 100] {
         let vector: VersionVector = [(origin, known)].into_iter().filter(|(_, seq)| *seq > 0).collect();
-        let (mut batches, mut cursor, mut pages) = (Vec::new(), None, 0);
+        let mut batches = Vec::new();
+        let mut cursor = None;
+        let mut pages = 0;
         loop {
             let page = node.core.batches_after(&vector, cursor, 500).unwrap();
             batches.extend(page.batches);

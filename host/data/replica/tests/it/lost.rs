@@ -19,7 +19,8 @@ fn register(name: &str) -> Vec<u8> {
 }
 
 fn change(node: &Node, name: &str, value: Option<&'static [u8]>) {
-    let (engine, mut batch) = (node.rows.engine(), WriteBatch::new());
+    let engine = node.rows.engine();
+    let mut batch = WriteBatch::new();
     assert!(engine.get(Table::Rows, &register(name)).unwrap().is_some());
     match value {
         Some(value) => batch.put(Table::Rows, register(name), value),
@@ -42,7 +43,8 @@ fn first_page() -> PageRequest {
 
 #[test]
 fn who_has_lost_a_row_gives_no_state_and_gets_the_row_again() {
-    let (mut node, mut peer) = (Node::new(1), Node::new(2));
+    let mut node = Node::new(1);
+    let mut peer = Node::new(2);
     for n in 0..20 {
         node.commit(|draft| draft.register_set(&key(&format!("{n}")), bytes("v")).unwrap());
     }
@@ -78,7 +80,8 @@ fn lose(node: &mut Node, name: &str) -> Node {
 
 #[test]
 fn what_was_lost_here_is_not_removed_where_state_is_taken() {
-    let (mut node, mut peer) = (Node::new(1), Node::new(2));
+    let mut node = Node::new(1);
+    let mut peer = Node::new(2);
     for n in 0..20 {
         peer.commit(|draft| draft.register_set(&key(&format!("{n}")), bytes("v")).unwrap());
     }
@@ -115,7 +118,9 @@ fn who_waits_for_its_rows_goes_on_counting_its_batches_after_a_restart() {
 
 #[test]
 fn a_batch_that_the_log_has_twice_counts_once() {
-    let (mut node, mut peer, mut behind) = (Node::new(1), Node::new(2), Node::new(3));
+    let mut node = Node::new(1);
+    let mut peer = Node::new(2);
+    let mut behind = Node::new(3);
     for n in 0..20 {
         peer.commit(|draft| draft.register_set(&key(&format!("{n}")), bytes("v")).unwrap());
     }
@@ -178,7 +183,8 @@ fn damaged_rows_stay_where_the_log_does_not_bring_them_back() {
 
 #[test]
 fn one_damaged_row_fails_its_own_request_and_no_other() {
-    let (mut node, mut peer) = (Node::new(1), Node::new(2));
+    let mut node = Node::new(1);
+    let mut peer = Node::new(2);
     for name in ["bad", "good"] {
         node.commit(|draft| draft.register_set(&key(name), bytes("v")).unwrap());
     }
@@ -212,14 +218,16 @@ fn one_damaged_row_fails_its_own_request_and_no_other() {
 #[test]
 fn rows_that_came_by_a_transfer_stay_when_nothing_says_that_they_count() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let (one, two) = (TempDir::new().unwrap(), TempDir::new().unwrap());
+    let one = TempDir::new().unwrap();
+    let two = TempDir::new().unwrap();
     let config = |dir: &TempDir, node| ReplicaConfig::new(dir.path(), NodeId([node; 32]));
     let read = |replica: &Replica| {
         let mut draft = Draft::new(replica.reader(), 1);
         draft.load_inline(true);
         draft.register_get(&key("r")).unwrap()
     };
-    let (old, new) = (Replica::open(config(&one, 1)).unwrap(), Replica::open(config(&two, 2)).unwrap());
+    let old = Replica::open(config(&one, 1)).unwrap();
+    let new = Replica::open(config(&two, 2)).unwrap();
     let mut draft = Draft::new(old.reader(), 1);
     draft.load_inline(true);
     draft.register_set(&key("r"), bytes("v")).unwrap();
@@ -263,7 +271,8 @@ fn a_node_without_peers_gets_lost_rows_from_its_log_at_the_next_start() {
     let mut node = lose(&mut node, "r");
     node.commit(|draft| draft.register_set(&key("later"), bytes("v")).unwrap());
     node.core.close().unwrap();
-    let (disk, rows) = (node.disk.crash(Survives::SyncedOnly), node.rows.crash(Survives::SyncedOnly));
+    let disk = node.disk.crash(Survives::SyncedOnly);
+    let rows = node.rows.crash(Survives::SyncedOnly);
     let config = ReplicaConfig::new("", node.config.node);
     let replica = Replica::open_on(config, Arc::new(disk), Arc::new(rows)).unwrap();
     let mut draft = Draft::new(replica.reader(), 1);
@@ -300,7 +309,8 @@ fn a_damaged_row_that_batches_of_peers_meet_is_replaced() {
         |node: &mut Node, value| node.commit(|draft| draft.register_set(&key("bad"), bytes(value)).unwrap());
     // Found by a batch, or by a reader before any batch has met it.
     for by_reader in [false, true] {
-        let (mut node, mut peer) = (Node::new(1), Node::new(2));
+        let mut node = Node::new(1);
+        let mut peer = Node::new(2);
         for n in 0..20 {
             peer.commit(|draft| draft.register_set(&key(&format!("{n}")), bytes("v")).unwrap());
         }

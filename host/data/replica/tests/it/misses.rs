@@ -45,8 +45,8 @@ fn turn(draft: &mut Draft, n: usize, misses: &mut usize) -> Vec<Bytes> {
             patient(draft, misses, |d| d.set_remove(&name, &element));
         }
     }
-    let (all, insert) =
-        (Range::default(), |d: &mut Draft, place: &Place| d.list_insert(&name, place, text.clone()));
+    let all = Range::default();
+    let insert = |d: &mut Draft, place: &Place| d.list_insert(&name, place, text.clone());
     let first = patient(draft, misses, |d| insert(d, &Place::Last));
     patient(draft, misses, |d| insert(d, &Place::Behind(first.clone())));
     patient(draft, misses, |d| insert(d, &Place::First));
@@ -93,7 +93,8 @@ fn turn(draft: &mut Draft, n: usize, misses: &mut usize) -> Vec<Bytes> {
 fn run(cache_rows: usize, flush: bool) -> (Vec<Bytes>, Vec<Bytes>, [u8; 32], usize) {
     let config = CoreConfig { cache_rows, ..config(1, Durability::Fsync) };
     let mut node = Node::with(config);
-    let (mut seen, mut misses) = (Vec::new(), 0);
+    let mut seen = Vec::new();
+    let mut misses = 0;
     for n in 0..60 {
         let mut draft = Draft::new(node.core.reader(), 1);
         seen.extend(turn(&mut draft, n, &mut misses));
@@ -145,7 +146,8 @@ fn a_miss_changes_nothing_and_stale_loads_do_not_count() {
 #[test]
 fn names_that_were_looked_for_in_vain_count_as_memory() {
     let node = Node::with(CoreConfig { cache_rows: 0, ..config(1, Durability::Fsync) });
-    let (mut draft, element) = (Draft::new(node.core.reader(), 1), vec![b'x'; 500_000]);
+    let mut draft = Draft::new(node.core.reader(), 1);
+    let element = vec![b'x'; 500_000];
     assert!(!patient(&mut draft, &mut 0, |draft| draft.set_contains(&key("s"), &element)));
     assert!(draft.memory() > element.len(), "{}", draft.memory());
     draft.keep_pages_below(element.len());
@@ -154,8 +156,8 @@ fn names_that_were_looked_for_in_vain_count_as_memory() {
 
 #[test]
 fn a_read_of_many_pages_ends_though_others_flush_all_the_time() {
-    let (mut node, list) =
-        (Node::with(CoreConfig { cache_rows: 0, ..config(1, Durability::Fsync) }), key("l"));
+    let mut node = Node::with(CoreConfig { cache_rows: 0, ..config(1, Durability::Fsync) });
+    let list = key("l");
     node.commit(|draft| {
         for _ in 0..3000 {
             let id = draft.list_insert(&list, &Place::Last, bytes("card")).unwrap();
@@ -163,7 +165,8 @@ fn a_read_of_many_pages_ends_though_others_flush_all_the_time() {
         }
     });
     node.core.flush(true).unwrap();
-    let (mut draft, mut calls) = (Draft::new(node.core.reader(), 1), 0);
+    let mut draft = Draft::new(node.core.reader(), 1);
+    let mut calls = 0;
     let page = patient(&mut draft, &mut 0, |draft| {
         calls += 1;
         assert!(calls < 1000, "it begins anew for ever");
@@ -178,8 +181,8 @@ fn a_read_of_many_pages_ends_though_others_flush_all_the_time() {
 
 #[test]
 fn a_load_brings_no_more_than_it_has_announced_however_much_is_missed() {
-    let (mut node, list) =
-        (Node::with(CoreConfig { cache_rows: 0, ..config(1, Durability::Fsync) }), key("l"));
+    let mut node = Node::with(CoreConfig { cache_rows: 0, ..config(1, Durability::Fsync) });
+    let list = key("l");
     node.commit(|draft| {
         for _ in 0..100 {
             let id = draft.list_insert(&list, &Place::Last, bytes("card")).unwrap();
@@ -205,7 +208,8 @@ fn a_flush_makes_stale_only_the_pages_into_which_it_writes() {
         let mut node = Node::with(CoreConfig { cache_rows: 0, ..config(1, Durability::Fsync) });
         node.commit(|draft| draft.register_set(&key("a/1"), bytes("x")).unwrap());
         node.core.flush(true).unwrap();
-        let (mut draft, mut misses) = (Draft::new(node.core.reader(), 1), 0);
+        let mut draft = Draft::new(node.core.reader(), 1);
+        let mut misses = 0;
         let range = Range { from: bytes("a/"), to: Some(bytes("a0")), back: false };
         let keys = |draft: &mut Draft| draft.keys(Kind::Register, &range, 10);
         patient(&mut draft, &mut 0, keys);

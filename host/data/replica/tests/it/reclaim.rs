@@ -49,7 +49,8 @@ impl Store {
         let disk = FsDisk::within(dir, Arc::new(Room::watch(dir, Reserve { bytes: 0 }))).unwrap();
         let rows = Arc::new(FsGenerations::open(&dir.join("rows"), engine, None).unwrap());
         let machine = Machine::new(Core::open(config, Arc::new(disk), rows.clone(), NOW).unwrap());
-        let (due, generations) = (vec![(Task::Flush, 0)], BTreeSet::new());
+        let due = vec![(Task::Flush, 0)];
+        let generations = BTreeSet::new();
         Self { machine, rows, now: 0, due, reclaim_jobs: 0, generations, dir: dir.into() }
     }
 
@@ -179,7 +180,8 @@ fn only_the_loss_of_half_the_rows_causes_a_rewrite() {
 #[test]
 fn rows_that_share_a_long_key_do_not_raise_the_target_of_the_log() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut store, map) = (Store::open(dir.path(), Engine::Redb), key(&"k".repeat(4_000)));
+    let mut store = Store::open(dir.path(), Engine::Redb);
+    let map = key(&"k".repeat(4_000));
     store.write(0..1_000, |draft, n| draft.map_set(&map, &n.to_be_bytes(), Bytes::new()).unwrap());
     store.pass(10);
     for _ in 0..2 * VALUES {
@@ -192,7 +194,8 @@ fn rows_that_share_a_long_key_do_not_raise_the_target_of_the_log() {
 #[test]
 fn a_peer_that_missed_the_deletion_catches_up() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut store, mut peer) = (Store::open(dir.path(), Engine::Redb), Node::new(2));
+    let mut store = Store::open(dir.path(), Engine::Redb);
+    let mut peer = Node::new(2);
     store.write(0..10, set);
     let page = store.machine.core.batches_after(&peer.core.vector(), None, 1 << 20).unwrap();
     peer.ingest(page.batches);

@@ -59,7 +59,9 @@ fn nested(clocks: std::ops::Range<u64>) -> Vec<u8> {
 
 #[test]
 fn a_plain_document_is_formatted_while_another_node_edits_it() {
-    let (mut one, mut two, editor) = (Node::new(1), Node::new(2), Doc::with_client_id(5));
+    let mut one = Node::new(1);
+    let mut two = Node::new(2);
+    let editor = Doc::with_client_id(5);
     one.commit(|draft| draft.text_insert(&doc(), 0, "one two three").unwrap());
     exchange(&mut [&mut one, &mut two]);
     receive(&editor, &one.draft().text_diff(&doc(), None).unwrap());
@@ -93,14 +95,16 @@ fn a_plain_document_is_formatted_while_another_node_edits_it() {
 #[test]
 fn concurrent_compactions_crashes_and_state_transfers_lose_nothing() {
     for seed in 0..3 {
-        let (mut nodes, mut wanted) = ([1, 2, 3].map(Node::new), json!({}));
-        let (editors, mut follower) = ([1, 2, 3].map(Doc::with_client_id), Node::new(4));
+        let mut nodes = [1, 2, 3].map(Node::new);
+        let mut wanted = json!({});
+        let editors = [1, 2, 3].map(Doc::with_client_id);
+        let mut follower = Node::new(4);
         for step in 0..400 {
             let random = |salt: u64, below: u64| (mix((seed << 32) + (step << 8) + salt) % below) as usize;
             let at = random(0, 3);
             let [node, other] = nodes.get_disjoint_mut([at, (at + 1 + random(1, 2)) % 3]).unwrap();
-            let (field, value) =
-                (format!("{at}.{}", random(2, 20)), format!("{step} ").repeat(1 << random(3, 11)));
+            let field = format!("{at}.{}", random(2, 20));
+            let value = format!("{step} ").repeat(1 << random(3, 11));
             wanted[&field] = value.clone().into();
             apply(node, &set(&editors[at], &field, value));
             match random(4, 50) {
@@ -118,17 +122,21 @@ fn concurrent_compactions_crashes_and_state_transfers_lose_nothing() {
         for node in nodes.iter().chain([&follower]) {
             assert_eq!((&content(node)["map"], node.hash()), (&wanted, nodes[0].hash()), "seed {seed}");
         }
-        let (size, live) = (stored(&nodes[0]), wanted.to_string().len() as u64);
+        let size = stored(&nodes[0]);
+        let live = wanted.to_string().len() as u64;
         assert!((live / 2..3 * live).contains(&size), "seed {seed}: {size} bytes for {live}");
     }
 }
 
 #[test]
 fn an_update_of_many_batches_appears_at_once_and_resumes_after_a_crash() {
-    let (mut node, mut peer, editor) = (Node::new(1), Node::new(2), Doc::with_client_id(1));
+    let mut node = Node::new(1);
+    let mut peer = Node::new(2);
+    let editor = Doc::with_client_id(1);
     node.commit(|draft| draft.text_insert(&doc(), 0, "plain").unwrap());
     let updates = (0..10).map(|field| set(&editor, &field.to_string(), "x".repeat(400_000)));
-    let (update, before) = (yrs::merge_updates_v1(updates).unwrap(), content(&node));
+    let update = yrs::merge_updates_v1(updates).unwrap();
+    let before = content(&node);
     let split = |node: &Node| match node.draft().text_split_update(&doc(), &update).unwrap() {
         Upload::Pieces(pieces) => pieces,
         Upload::Whole(_) => panic!("the update fits in a turn"),
@@ -154,7 +162,8 @@ fn an_update_of_many_batches_appears_at_once_and_resumes_after_a_crash() {
 
 #[test]
 fn keystrokes_are_compacted() {
-    let (mut node, editor) = (Node::new(1), Doc::with_client_id(1 << 31));
+    let mut node = Node::new(1);
+    let editor = Doc::with_client_id(1 << 31);
     let text = editor.get_or_insert_text("body");
     for _ in 0..1000 {
         let mut txn = editor.transact_mut();
@@ -210,19 +219,23 @@ fn bad_updates_are_refused_and_leave_a_plain_document_plain() {
 
 #[test]
 fn a_mutated_update_is_refused_or_readable_and_rolls_back() {
-    let (mut node, editor) = (Node::new(1), Doc::with_client_id(1));
+    let mut node = Node::new(1);
+    let editor = Doc::with_client_id(1);
     node.commit(|draft| draft.text_replace_part(&doc(), "title", 0, 0, "kept").unwrap());
-    let (text, map) = (editor.get_or_insert_text("t"), editor.get_or_insert_map("m"));
+    let text = editor.get_or_insert_text("t");
+    let map = editor.get_or_insert_map("m");
     let mut txn = editor.transact_mut();
     text.insert(&mut txn, 0, "abc😀é");
     text.format(&mut txn, 1, 1, [("b".into(), true.into())].into());
     text.remove_range(&mut txn, 0, 1);
     map.insert(&mut txn, "k", yrs::ArrayPrelim::from([1, 2, 3]));
-    let (original, mut accepted) = (txn.encode_update_v1(), 0);
+    let original = txn.encode_update_v1();
+    let mut accepted = 0;
     for (at, byte) in (0..original.len())
         .flat_map(|at| (0..12).chain([0x28, 0x44, 0x84, 0xc1, 0xff]).map(move |byte| (at, byte)))
     {
-        let (mut update, mut draft) = (original.clone(), node.draft());
+        let mut update = original.clone();
+        let mut draft = node.draft();
         update[at] = byte;
         if draft.text_apply_update(&doc(), &update).is_ok() {
             accepted += 1;
@@ -238,7 +251,9 @@ fn a_mutated_update_is_refused_or_readable_and_rolls_back() {
 #[test]
 fn a_full_document_refuses_insertions_but_merges_and_shrinks() {
     let small_machine = CoreConfig { text_cache_bytes: 16 << 20, ..config(1, Durability::Fsync) };
-    let (mut node, mut other, editor) = (Node::with(small_machine), Node::new(2), Doc::with_client_id(1));
+    let mut node = Node::with(small_machine);
+    let mut other = Node::new(2);
+    let editor = Doc::with_client_id(1);
     let image = || "x".repeat(MAX_DOCUMENT / 12 - 1000);
     (0..12).for_each(|number| apply(&mut node, &set(&editor, &number.to_string(), image())));
     let more = set(&editor, "more", image());

@@ -85,8 +85,10 @@ fn the_edits_of_a_turn_are_one_update() {
 
 #[test]
 fn replicas_agree_whatever_the_order_and_whenever_they_fold() {
-    let (mut one, mut two) = (Node::new(1), Node::new(2));
-    let (mut first, mut second) = (Vec::new(), Vec::new());
+    let mut one = Node::new(1);
+    let mut two = Node::new(2);
+    let mut first = Vec::new();
+    let mut second = Vec::new();
     for n in 0..300 {
         first.push(one.commit(|draft| draft.text_insert(&key("t"), n / 2, "a").unwrap()).bytes.clone());
         if n % 2 == 0 {
@@ -166,7 +168,9 @@ fn one_turn_at_a_time_edits_a_text_and_others_follow_in_order() {
 #[test]
 fn texts_held_in_opposite_order_end_with_one_error() {
     let mut node = Node::new(1);
-    let (mut a, mut b, mut c) = (node.draft(), node.draft(), node.draft());
+    let mut a = node.draft();
+    let mut b = node.draft();
+    let mut c = node.draft();
     a.text_insert(&key("x"), 0, "a").unwrap();
     b.text_insert(&key("y"), 0, "b").unwrap();
     c.text_insert(&key("z"), 0, "c").unwrap();
@@ -228,7 +232,8 @@ fn a_refused_commit_leaves_no_trace_and_frees_the_text() {
 
 #[test]
 fn a_text_is_merged_with_what_others_wrote_meanwhile() {
-    let (mut one, mut two) = (Node::new(1), Node::new(2));
+    let mut one = Node::new(1);
+    let mut two = Node::new(2);
     let base = one.commit(|draft| draft.text_insert(&key("t"), 0, "base").unwrap());
     two.ingest(vec![base.bytes.clone()]);
     let theirs = two.commit(|draft| draft.text_insert(&key("t"), 0, "theirs ").unwrap());
@@ -322,7 +327,8 @@ fn limits_refuse_the_call_and_leave_the_text_as_it_was() {
 
 #[test]
 fn one_turn_edits_few_large_texts() {
-    let (mut node, chunk) = (Node::new(1), "x".repeat(1_000_000));
+    let mut node = Node::new(1);
+    let chunk = "x".repeat(1_000_000);
     let keys = ["a", "b", "c", "d", "e"].map(key);
     for key in &keys {
         node.commit(|draft| draft.text_insert(key, 0, &chunk).unwrap());
@@ -334,11 +340,13 @@ fn one_turn_edits_few_large_texts() {
 
 #[test]
 fn what_a_turn_adds_to_texts_counts_for_their_folds() {
-    let (mut node, keys) = (Node::new(1), ["a", "b", "c"].map(key));
+    let mut node = Node::new(1);
+    let keys = ["a", "b", "c"].map(key);
     for key in &keys {
         node.commit(|draft| draft.text_insert(key, 0, &"x".repeat(700_000)).unwrap());
     }
-    let (mut draft, chunk) = (node.draft(), "y".repeat(1_000_000));
+    let mut draft = node.draft();
+    let chunk = "y".repeat(1_000_000);
     keys[..2].iter().for_each(|key| draft.text_insert(key, 0, &chunk).unwrap());
     assert!(invalid(draft.text_insert(&keys[2], 0, &chunk)).contains("a text counts sixteen times"));
 }
@@ -405,7 +413,8 @@ fn a_loop_that_commits_at_half_usage_stays_within_the_limits_of_texts() {
 
 #[test]
 fn a_replacement_is_made_whole_or_not_at_all() {
-    let (mut node, old) = (Node::new(1), "😀".repeat(2_500));
+    let mut node = Node::new(1);
+    let old = "😀".repeat(2_500);
     node.commit(|draft| draft.text_insert(&key("t"), 0, &old).unwrap());
     let mut draft = node.draft();
     for (len, bytes, why) in [(5_000, 1_000_000, "in one turn"), (5_001, 1, "no unit"), (1, 1, "second half")]
@@ -452,7 +461,8 @@ fn a_full_quota_lets_pass_only_removals_that_free_more_than_they_take() {
 
 #[test]
 fn a_long_name_counts_with_each_edit() {
-    let (mut node, long) = (Node::new(1), key(&"n".repeat(8_000)));
+    let mut node = Node::new(1);
+    let long = key(&"n".repeat(8_000));
     node.commit(|draft| draft.text_insert(&long, 0, &"x".repeat(100_000)).unwrap());
     let mut draft = node.draft();
     draft.set_full(true);
@@ -501,14 +511,16 @@ fn an_editor_may_remove_as_much_under_a_full_quota() {
 
 #[test]
 fn an_editor_makes_a_full_text_smaller() {
-    let (mut node, chunk) = (Node::new(1), "x".repeat(limits::MAX_TEXT_UPDATE - 500));
+    let mut node = Node::new(1);
+    let chunk = "x".repeat(limits::MAX_TEXT_UPDATE - 500);
     for _ in 0..2 {
         node.commit(|draft| draft.text_insert(&key("t"), 0, &chunk).unwrap());
     }
     // Only merging goes beyond the limit.
     let theirs = Node::new(2).commit(|draft| draft.text_insert(&key("t"), 0, &"y".repeat(2_000)).unwrap());
     node.ingest(vec![theirs.bytes.clone()]);
-    let (short, long) = (removals(&node, [(5, 11)]), removals(&node, [(5, 5_000)]));
+    let short = removals(&node, [(5, 11)]);
+    let long = removals(&node, [(5, 5_000)]);
     assert!(makes_rich(&node, |draft| draft.text_remove(&key("t"), 5, 11)));
     assert!(makes_rich(&node, |draft| draft.text_apply_update(&key("t"), &short)));
     node.commit(|draft| draft.text_apply_update(&key("t"), &long).unwrap());
@@ -518,7 +530,8 @@ fn an_editor_makes_a_full_text_smaller() {
 
 #[test]
 fn damaged_batches_are_refused_and_strange_ones_do_no_harm() {
-    let (mut one, mut two) = (Node::new(1), Node::new(2));
+    let mut one = Node::new(1);
+    let mut two = Node::new(2);
     let applied = one.commit(|draft| draft.text_insert(&key("t"), 0, "text").unwrap());
     let mut batch = Batch::decode(applied.bytes.clone()).unwrap();
     batch.ops[0].put.as_mut().unwrap().value = bytes("noise");
@@ -543,7 +556,8 @@ fn a_small_machine_makes_a_text_rich_that_takes_too_much_memory() {
     node.commit(|draft| draft.text_insert(&key("t"), 0, &"x".repeat(100_000)).unwrap());
     // Each frees more than it takes in storage.
     let holes = |node: &Node, count| removals(node, (0..count).map(|at| (at, 15)));
-    let (many, few) = (holes(&node, 5000), holes(&node, 500));
+    let many = holes(&node, 5000);
+    let few = holes(&node, 500);
     assert!(makes_rich(&node, |draft| draft.text_apply_update(&key("t"), &many)));
     node.commit(|draft| draft.text_apply_update(&key("t"), &few).unwrap());
     node.commit(|draft| draft.text_insert(&key("t"), 0, &"y".repeat(600_000)).unwrap());
@@ -553,7 +567,9 @@ fn a_small_machine_makes_a_text_rich_that_takes_too_much_memory() {
 
 #[test]
 fn what_is_hidden_counts_for_the_size_of_a_text() {
-    let (mut writer, mut node, chunk) = (Node::new(1), Node::new(2), "x".repeat(1_000_000));
+    let mut writer = Node::new(1);
+    let mut node = Node::new(2);
+    let chunk = "x".repeat(1_000_000);
     let mut batch =
         Batch::decode(writer.commit(|draft| draft.text_insert(&key("t"), 0, "x").unwrap()).bytes.clone())
             .unwrap();
@@ -595,7 +611,9 @@ fn documents_in_memory_are_bounded_and_change_nothing() {
 #[test]
 fn a_fold_that_was_made_ahead_loses_no_edit_that_came_in_between() {
     for between in ["", "far "] {
-        let (mut node, mut other, paste) = (Node::new(1), Node::new(2), "x".repeat(100_000));
+        let mut node = Node::new(1);
+        let mut other = Node::new(2);
+        let paste = "x".repeat(100_000);
         other.ingest(vec![node.commit(|draft| draft.text_insert(&key("t"), 0, "a").unwrap()).bytes.clone()]);
         let reader = node.core.reader();
         assert!(!node.batch(|draft| draft.text_insert(&key("t"), 1, "b").unwrap()).has_folds(&reader));
@@ -618,7 +636,8 @@ fn a_fold_that_was_made_ahead_loses_no_edit_that_came_in_between() {
 fn a_finished_text_stays_held_and_needs_another_thread_only_for_a_fold() {
     let mut node = Node::new(1);
     for (chunk, folds) in [("a".to_owned(), false), ("x".repeat(100_000), true)] {
-        let (mut draft, before) = (node.draft(), read(&node, "t"));
+        let mut draft = node.draft();
+        let before = read(&node, "t");
         draft.text_insert(&key("t"), 0, &chunk).unwrap();
         draft.finish_texts();
         assert_eq!(draft.holds_texts(), folds);
@@ -646,7 +665,8 @@ fn a_rollback_releases_a_finished_text_without_its_edits() {
 #[test]
 fn a_group_takes_the_folds_that_were_made_ahead_and_makes_none_itself() {
     for ahead in [false, true] {
-        let (mut node, paste) = (Node::new(1), "x".repeat(100_000));
+        let mut node = Node::new(1);
+        let paste = "x".repeat(100_000);
         let reader = node.core.reader();
         let batches =
             (0..20).map(|n| node.batch(|draft| draft.text_insert(&key(&n.to_string()), 0, &paste).unwrap()));
@@ -675,7 +695,8 @@ fn documents_are_kept_in_memory_by_their_bytes_and_can_be_loaded_ahead() {
 
 /// A node that has got a text from its writer which is due for a fold, and that writer.
 fn with_a_due_text() -> (Node, Node) {
-    let (mut node, mut writer) = (Node::new(1), Node::new(2));
+    let mut node = Node::new(1);
+    let mut writer = Node::new(2);
     writer.commit(|draft| draft.text_insert(&key("t"), 0, &"x".repeat(900_000)).unwrap());
     node.pull(&mut writer).unwrap();
     (node, writer)
@@ -778,7 +799,8 @@ fn letters_behind_a_paste_leave_its_fold_to_the_background() {
 
 #[test]
 fn a_reader_beside_an_editor_loads_a_text_only_once() {
-    let (mut node, text) = (Node::new(1), key("t"));
+    let mut node = Node::new(1);
+    let text = key("t");
     node.commit(|draft| draft.text_insert(&text, 0, "0").unwrap());
     for round in 1..9 {
         let mut reader = node.draft();
@@ -792,7 +814,8 @@ fn a_reader_beside_an_editor_loads_a_text_only_once() {
 
 #[test]
 fn edits_that_are_given_up_leave_the_text_in_memory_unless_they_were_placed() {
-    let (mut node, text) = (Node::new(1), key("t"));
+    let mut node = Node::new(1);
+    let text = key("t");
     node.commit(|draft| draft.text_insert(&text, 0, "a😀b").unwrap());
     for looks in [false, true] {
         let mut draft = node.draft();

@@ -65,7 +65,8 @@ fn a_copy_and_its_original_are_edited_apart_and_merged_again() {
 #[test]
 fn an_id_that_the_document_contains_is_skipped() {
     for part in PARTS {
-        let (mut first, mut second) = (Node::new(1), Node::new(1));
+        let mut first = Node::new(1);
+        let mut second = Node::new(1);
         append(&mut first, "d", part, "a");
         let update = diff(&first, "d");
         second.commit(|draft| {
@@ -105,7 +106,8 @@ fn one_id_lasts_through_evictions_rollbacks_and_becoming_rich() {
 #[test]
 fn an_id_in_use_is_refused_to_editors_and_given_up_if_a_peer_uses_it() {
     for part in PARTS {
-        let (mut node, mut peer) = (Node::new(1), Node::new(2));
+        let mut node = Node::new(1);
+        let mut peer = Node::new(2);
         append(&mut node, "d", part, "a");
         exchange(&mut [&mut node, &mut peer]);
         let (client, clock) = clocks(&node, "d").pop_first().unwrap();
@@ -127,7 +129,8 @@ fn an_id_in_use_is_refused_to_editors_and_given_up_if_a_peer_uses_it() {
 
 #[test]
 fn a_document_with_a_53_bit_id_is_edited_and_copied() {
-    let (mut node, mut earlier) = (Node::new(1), Document::new((1 << 53) - 1));
+    let mut node = Node::new(1);
+    let mut earlier = Document::new((1 << 53) - 1);
     earlier.insert(0, "stored").unwrap();
     apply(&mut node, "d", &earlier.take_written().write_update());
     append(&mut node, "d", "text", "!");

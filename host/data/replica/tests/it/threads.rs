@@ -113,7 +113,8 @@ async fn a_dropped_future_does_not_take_back_what_was_submitted() {
 
 #[tokio::test]
 async fn two_datastores_exchange_what_they_lack() {
-    let (one_dir, two_dir) = (TempDir::new().unwrap(), TempDir::new().unwrap());
+    let one_dir = TempDir::new().unwrap();
+    let two_dir = TempDir::new().unwrap();
     let one = Replica::open(config(&one_dir, Durability::default())).unwrap();
     let mut other = config(&two_dir, Durability::default());
     other.core.node = NodeId([2; 32]);
@@ -177,7 +178,8 @@ async fn compare_and_set_lets_one_of_many_through() {
             let replica = replica.clone();
             tokio::spawn(async move {
                 let value = bytes(&format!("{n}"));
-                let (kind, field) = (Kind::Register, bytes(""));
+                let kind = Kind::Register;
+                let field = bytes("");
                 replica
                     .compare_and_set((kind, key("lock"), field), None, value, n, false, |_| ())
                     .await
@@ -230,9 +232,11 @@ async fn readers_never_go_back_while_rows_move() {
     let readers: Vec<_> = [true, false]
         .into_iter()
         .map(|inline| {
-            let (reader, done) = (replica.reader(), done.clone());
+            let reader = replica.reader();
+            let done = done.clone();
             std::thread::spawn(move || {
-                let (mut last, mut reads) = ([0; 6], 0);
+                let mut last = [0; 6];
+                let mut reads = 0;
                 while !done.load(Relaxed) {
                     for (n, last) in last.iter_mut().enumerate() {
                         let mut draft = Draft::new(reader.clone(), 1);
@@ -269,7 +273,8 @@ async fn readers_never_go_back_while_rows_move() {
 #[tokio::test]
 async fn on_hardware_that_fails_to_sync_the_threads_stop_writing_and_go_on_reading() {
     let faults = Faults::default();
-    let (disk, rows) = (MemDisk::with_faults(faults.clone()), MemGenerations::with_faults(faults.clone()));
+    let disk = MemDisk::with_faults(faults.clone());
+    let rows = MemGenerations::with_faults(faults.clone());
     let mut config = ReplicaConfig::new("/nowhere", NodeId([1; 32]));
     config.core.durability = Durability::Fsync;
     // Only the log syncs here.

@@ -80,7 +80,8 @@ fn a_power_cut_that_leaves_only_rows_in_the_making_takes_nothing_from_the_log() 
 
 #[test]
 fn what_both_have_is_merged_row_by_row_and_local_values_stay() {
-    let (mut one, mut two) = (Node::new(1), Node::new(2));
+    let mut one = Node::new(1);
+    let mut two = Node::new(2);
     write(&mut one, 0, 20);
     exchange(&mut [&mut one, &mut two]);
     for n in 0..10 {
@@ -98,7 +99,8 @@ fn what_both_have_is_merged_row_by_row_and_local_values_stay() {
 
 #[test]
 fn a_transfer_copies_no_more_than_its_engine_takes() {
-    let (mut one, large) = (Node::new(1), bytes(&"x".repeat(10_000)));
+    let mut one = Node::new(1);
+    let large = bytes(&"x".repeat(10_000));
     write(&mut one, 0, 20);
     for local in [true, false] {
         let mut two = Node::with(CoreConfig { max_lag_bytes: 4 << 20, ..config(2, Durability::Fsync) });
@@ -137,7 +139,8 @@ fn a_batch_that_meets_too_many_concurrent_writes_comes_by_state() {
         node.commit(|draft| (0..30).for_each(|n| set(draft, n))).bytes.clone()
     };
     set_all(&mut two, &"x".repeat(10_000));
-    let (small, before) = (set_all(&mut one, "y"), two.hash());
+    let small = set_all(&mut one, "y");
+    let before = two.hash();
     let ingested = two.ingest(vec![small]);
     assert_eq!((ingested.applied, ingested.oversized, two.hash()), (0, 1, before));
     // Its own turns have their own limit.
@@ -154,7 +157,8 @@ fn a_batch_that_meets_too_many_concurrent_writes_comes_by_state() {
 
 #[test]
 fn values_that_the_asker_has_are_not_sent_again() {
-    let (mut one, mut two) = (Node::new(1), Node::new(2));
+    let mut one = Node::new(1);
+    let mut two = Node::new(2);
     let large = "x".repeat(50_000);
     for n in 0..20 {
         one.commit(|draft| draft.register_set(&key(&format!("{n}")), bytes(&large)).unwrap());
@@ -167,12 +171,14 @@ fn values_that_the_asker_has_are_not_sent_again() {
 
 #[test]
 fn a_transfer_goes_on_with_another_sender_and_after_a_restart() {
-    let (mut first, mut second) = (Node::new(1), Node::new(2));
+    let mut first = Node::new(1);
+    let mut second = Node::new(2);
     write(&mut first, 0, 40);
     exchange(&mut [&mut first, &mut second]);
     let mut new = Node::new(3);
     new.commit(|draft| draft.register_set(&key("own"), bytes("stays")).unwrap());
-    let (mut pages, mut crashes) = (0, 0);
+    let mut pages = 0;
+    let mut crashes = 0;
     loop {
         let sender = if pages % 3 == 0 { &mut first } else { &mut second };
         // Both go on writing, and do not hear of each other.
@@ -202,10 +208,12 @@ fn a_transfer_goes_on_with_another_sender_and_after_a_restart() {
 
 #[test]
 fn a_reader_has_what_a_transfer_brings_only_at_its_end() {
-    let (mut old, mut new) = (Node::new(1), Node::new(2));
+    let mut old = Node::new(1);
+    let mut new = Node::new(2);
     write(&mut old, 0, 40);
     let (&origin, seq) = old.core.rows_vector().iter().next().unwrap();
-    let (last, reader) = (numax_crdt::Dot { origin, seq }, new.core.reader());
+    let last = numax_crdt::Dot { origin, seq };
+    let reader = new.core.reader();
     while new.take_page(&mut old, 500).is_some() {
         assert!(reader.vector().covers(last) && !reader.has(last));
         new.commit(|draft| draft.counter_increment(&key("n"), 1).unwrap());
@@ -218,7 +226,8 @@ fn a_reader_has_what_a_transfer_brings_only_at_its_end() {
 
 #[test]
 fn writes_during_a_transfer_are_seen_at_once_and_are_there_after_it() {
-    let (mut old, mut new) = (Node::new(1), Node::new(2));
+    let mut old = Node::new(1);
+    let mut new = Node::new(2);
     write(&mut old, 0, 40);
     let mut n = 0;
     loop {
@@ -243,7 +252,8 @@ fn writes_during_a_transfer_are_seen_at_once_and_are_there_after_it() {
 
 #[test]
 fn batches_that_come_during_a_transfer_are_kept_over_a_crash() {
-    let (mut old, mut new) = (Node::new(1), Node::new(2));
+    let mut old = Node::new(1);
+    let mut new = Node::new(2);
     write(&mut old, 0, 40);
     new.take_page(&mut old, 600);
     // It builds on what only rows will bring.
@@ -270,7 +280,8 @@ fn notices(new: &mut Node, old: &mut Node) -> Vec<Arc<numax_replica::Applied>> {
 
 #[test]
 fn very_many_changes_under_some_prefixes_hide_none_between_them() {
-    let (mut old, mut new) = (Node::new(1), Node::new(2));
+    let mut old = Node::new(1);
+    let mut new = Node::new(2);
     let many = Vec::from_iter(
         (0..4000)
             .flat_map(|n| "abcdevwxyz".chars().map(move |first| format!("{first}:{n}")))
@@ -289,7 +300,8 @@ fn very_many_changes_under_some_prefixes_hide_none_between_them() {
 
 #[test]
 fn the_changes_of_a_transfer_keep_no_batch_in_memory() {
-    let (mut old, mut new) = (Node::new(1), Node::new(2));
+    let mut old = Node::new(1);
+    let mut new = Node::new(2);
     write(&mut old, 0, 3);
     let notice = notices(&mut new, &mut old).remove(0);
     assert!(notice.changes.iter().any(|change| !change.entries.is_empty()));
@@ -300,7 +312,8 @@ fn the_changes_of_a_transfer_keep_no_batch_in_memory() {
 
 #[test]
 fn watchers_are_told_of_every_value_that_changed() {
-    let (mut old, mut new) = (Node::new(1), Node::new(2));
+    let mut old = Node::new(1);
+    let mut new = Node::new(2);
     write(&mut old, 0, 3);
     exchange(&mut [&mut old, &mut new]);
     old.commit(|draft| draft.set_remove(&key("s"), b"1").unwrap());
@@ -321,7 +334,8 @@ fn watchers_are_told_of_every_value_that_changed() {
 #[test]
 fn a_text_that_was_merged_ahead_keeps_what_is_typed_or_folded_meanwhile() {
     for edits in [0, 2, 300] {
-        let (mut old, mut new) = (Node::new(1), Node::new(2));
+        let mut old = Node::new(1);
+        let mut new = Node::new(2);
         let edit =
             |node: &mut Node, text| drop(node.commit(|draft| draft.text_insert(&key("t"), 0, text).unwrap()));
         edit(&mut old, "theirs");
@@ -341,7 +355,8 @@ fn a_text_that_was_merged_ahead_keeps_what_is_typed_or_folded_meanwhile() {
 
 #[test]
 fn a_long_tail_of_the_log_is_not_read_for_every_few_rows() {
-    let (mut old, mut new) = (Node::new(1), Node::new(2));
+    let mut old = Node::new(1);
+    let mut new = Node::new(2);
     let fill = |node: &mut Node, prefix: &str| {
         node.commit(|draft| {
             (0..5000).for_each(|n| draft.register_set(&key(&format!("{prefix}{n}")), bytes("")).unwrap())
@@ -368,7 +383,9 @@ fn refused(node: &mut Node, page: Bytes) -> String {
 
 #[test]
 fn pages_that_do_not_fit_are_refused_and_change_nothing() {
-    let (mut old, mut new, mut behind) = (Node::new(1), Node::new(2), Node::new(3));
+    let mut old = Node::new(1);
+    let mut new = Node::new(2);
+    let mut behind = Node::new(3);
     write(&mut old, 0, 10);
     behind.pull(&mut old).unwrap();
     write(&mut old, 10, 20);
@@ -395,10 +412,12 @@ fn pages_that_do_not_fit_are_refused_and_change_nothing() {
 
 #[test]
 fn an_abandoned_transfer_leaves_nothing() {
-    let (mut old, mut new) = (Node::new(1), Node::new(2));
+    let mut old = Node::new(1);
+    let mut new = Node::new(2);
     write(&mut old, 0, 30);
     write(&mut new, 100, 103);
-    let (hash, vector) = (new.hash(), new.core.vector());
+    let hash = new.hash();
+    let vector = new.core.vector();
     new.take_page(&mut old, 500);
     assert_ne!(new.core.vector(), vector);
     new.core.abandon_transfer();
@@ -448,7 +467,9 @@ fn a_transfer_keeps_any_log_for_as_long_as_it_progresses() {
 
 #[test]
 fn what_only_the_transfer_before_had_is_not_told_any_more() {
-    let (mut ahead, mut behind, mut new) = (Node::new(1), Node::new(2), Node::new(3));
+    let mut ahead = Node::new(1);
+    let mut behind = Node::new(2);
+    let mut new = Node::new(3);
     write(&mut ahead, 0, 10);
     behind.pull(&mut ahead).unwrap();
     write(&mut ahead, 10, 20);
@@ -472,7 +493,8 @@ fn what_only_the_transfer_before_had_is_not_told_any_more() {
 
 #[test]
 fn an_editor_goes_on_over_a_transfer() {
-    let (mut old, mut new) = (Node::new(1), Node::new(2));
+    let mut old = Node::new(1);
+    let mut new = Node::new(2);
     old.commit(|draft| draft.text_insert(&key("t"), 0, "old").unwrap());
     new.commit(|draft| draft.text_insert(&key("t"), 0, "new").unwrap());
     let mut draft: Draft = new.draft();
@@ -488,7 +510,9 @@ fn an_editor_goes_on_over_a_transfer() {
 
 #[test]
 fn what_lost_goes_where_very_many_write_at_once() {
-    let (mut one, mut two, mut batches) = (Node::new(1), Node::new(2), Vec::new());
+    let mut one = Node::new(1);
+    let mut two = Node::new(2);
+    let mut batches = Vec::new();
     for n in 0..40 {
         let value = Bytes::from(vec![n; 1 << 20]);
         let batch = Node::new(10 + n).commit(|draft| draft.register_set(&key("r"), value).unwrap());
@@ -605,7 +629,8 @@ fn pages_of_a_long_transfer_keep_up_with_the_sender() {
 
 #[test]
 fn rows_that_both_have_are_not_even_named_and_a_removal_among_them_costs_one_page() {
-    let (mut giver, mut taker) = (Node::new(1), Node::new(2));
+    let mut giver = Node::new(1);
+    let mut taker = Node::new(2);
     let element = |n: u32| bytes(&format!("{n:05} of a long list of names"));
     giver.commit(|draft| (0..5_000).for_each(|n| draft.set_add(&key("s"), element(2 * n)).unwrap()));
     taker.pull(&mut giver).unwrap();
@@ -629,7 +654,9 @@ fn rows_that_both_have_are_not_even_named_and_a_removal_among_them_costs_one_pag
 
 #[test]
 fn a_page_that_waits_for_batches_gives_way_to_another() {
-    let (mut giver, mut other, mut taker) = (Node::new(1), Node::new(2), Node::new(3));
+    let mut giver = Node::new(1);
+    let mut other = Node::new(2);
+    let mut taker = Node::new(3);
     write(&mut giver, 0, 20);
     other.pull(&mut giver).unwrap();
     taker.take_page(&mut giver, 200);

@@ -47,7 +47,8 @@ fn log_bytes(node: &Node) -> usize {
 
 #[test]
 fn the_log_is_trimmed_to_its_budget_whoever_has_its_batches() {
-    let (mut node, mut peer) = (small(1), Node::new(2));
+    let mut node = small(1);
+    let mut peer = Node::new(2);
     write(&mut node, 50);
     peer.pull(&mut node).unwrap();
     write(&mut node, 500);
@@ -64,7 +65,8 @@ fn the_log_is_trimmed_to_its_budget_whoever_has_its_batches() {
 
 #[test]
 fn a_hold_keeps_the_log_beyond_its_budget_until_it_is_released() {
-    let (mut node, mut peer) = (small(1), Node::new(2));
+    let mut node = small(1);
+    let mut peer = Node::new(2);
     write(&mut node, 200);
     peer.take_state(&mut node, 1_000);
     node.core.hold_log(Some(node.core.position()));
@@ -156,7 +158,8 @@ fn rows_that_a_killed_process_did_not_sync_let_no_log_go() {
 
 #[test]
 fn a_copy_of_rows_that_were_replaced_meanwhile_lets_nothing_go() {
-    let (mut node, mut peer) = (small(1), Node::new(2));
+    let mut node = small(1);
+    let mut peer = Node::new(2);
     let job = loop {
         node.commit(|draft| draft.register_set(&key("r"), bytes("some value")).unwrap());
         node.core.flush(true).unwrap();
@@ -175,7 +178,8 @@ fn a_copy_of_rows_that_were_replaced_meanwhile_lets_nothing_go() {
 
 #[test]
 fn a_transfer_that_was_given_up_and_not_removed_does_no_harm() {
-    let (mut node, mut peer) = (small(1), Node::new(2));
+    let mut node = small(1);
+    let mut peer = Node::new(2);
     for n in 0..50 {
         peer.commit(|draft| draft.register_set(&key(&format!("{n}")), bytes("v")).unwrap());
     }
@@ -213,7 +217,8 @@ fn a_copy_of_rows_that_are_lost_does_not_take_the_place_of_a_good_one() {
 
 #[test]
 fn rows_that_came_by_a_transfer_get_a_checkpoint_however_short_the_log_is() {
-    let (mut node, mut peer) = (Node::new(1), Node::new(2));
+    let mut node = Node::new(1);
+    let mut peer = Node::new(2);
     write(&mut peer, 10);
     assert!(peer.rows.saved().unwrap().is_none(), "its log has everything");
     node.take_state(&mut peer, 1_000);
@@ -319,7 +324,8 @@ fn a_log_within_its_budget_leaves_room_for_the_checkpoint_and_says_when_it_is_sh
 #[test]
 fn a_transfer_slows_writers_on_a_short_disk_and_gives_way_before_that_is_full() {
     let mut node = Node::with(CoreConfig { segment_bytes: 2_000, ..config(1, Durability::Fsync) });
-    let (rows, mut peer) = (Arc::new(Tight(node.rows.clone(), 8_000)), Node::new(2));
+    let rows = Arc::new(Tight(node.rows.clone(), 8_000));
+    let mut peer = Node::new(2);
     node.core = Core::open(node.config.clone(), Arc::new(node.disk.clone()), rows, NOW).unwrap();
     write(&mut peer, 10);
     let first = Request::Peer(Ask::TakePage(node.page(&mut peer, 1)));

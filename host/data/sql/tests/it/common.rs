@@ -82,7 +82,8 @@ pub fn commit(replica: &Replica, write: impl FnOnce(&mut Draft) -> Result<(), Dr
 
 /// Gives `to` the batches that it lacks. Returns false if the log of `from` does not have them.
 pub fn send_batches(from: &Replica, to: &Replica) -> bool {
-    let (vector, mut cursor) = (to.vector(), None);
+    let vector = to.vector();
+    let mut cursor = None;
     loop {
         let Ok(page) = from.batches_after(&vector, cursor, 1 << 16) else { return false };
         assert_eq!(wait(to.ingest(page.batches)).unwrap().rejected, 0);

@@ -71,7 +71,8 @@ fn batches_with_more_entries_than_a_notice_lists_are_applied() {
 
 #[test]
 fn batches_and_state_of_peers_reach_the_tables() {
-    let (one, two) = (Node::new(), Node::with(2, |_| ()));
+    let one = Node::new();
+    let two = Node::with(2, |_| ());
     one.set("article:a", "title", "first");
     assert!(send_batches(&one.replica, &two.replica));
     assert_eq!(two.select("SELECT title FROM articles"), "'first'");

@@ -48,7 +48,9 @@ fn a_file_that_is_ahead_of_the_log_is_rebuilt() {
 
 #[test]
 fn a_file_of_another_generation_is_rebuilt_although_its_vector_is_current() {
-    let (home, folder, peer) = (TempDir::new().unwrap(), TempDir::new().unwrap(), Node::with(2, |_| ()));
+    let home = TempDir::new().unwrap();
+    let folder = TempDir::new().unwrap();
+    let peer = Node::with(2, |_| ());
     let open_replica = || Replica::open(ReplicaConfig::new(home.path(), NodeId([1; 32]))).unwrap();
     let rebuilds = |replica: &Replica| {
         let database = Database::open(replica, folder.path(), &tables(TABLES)).unwrap();

@@ -38,10 +38,12 @@ fn wal_bytes(node: &Node) -> u64 {
 
 #[test]
 fn the_log_stays_bounded_while_queries_overlap() {
-    let (node, done) = (Node::new(), AtomicBool::new(false));
+    let node = Node::new();
+    let done = AtomicBool::new(false);
     let largest = thread::scope(|scope| {
         for milliseconds in [70, 110, 130] {
-            let (node, done) = (&node, &done);
+            let node = &node;
+            let done = &done;
             scope.spawn(move || {
                 while !done.load(SeqCst) {
                     let end = Instant::now() + Duration::from_millis(milliseconds);
@@ -62,10 +64,12 @@ fn the_log_stays_bounded_while_queries_overlap() {
 
 #[test]
 fn a_slow_query_does_not_stop_updates_and_the_log_counts_as_disk_use() {
-    let (node, done, (started, has_started)) =
-        (Node::new(), Arc::new(AtomicBool::new(false)), mpsc::channel());
+    let node = Node::new();
+    let done = Arc::new(AtomicBool::new(false));
+    let (started, has_started) = mpsc::channel();
     let (status, on_disk) = thread::scope(|scope| {
-        let (is_done, mut calls) = (done.clone(), 0);
+        let is_done = done.clone();
+        let mut calls = 0;
         let keep_going = move || {
             // The first calls can come while the statement is compiled.
             calls += 1;

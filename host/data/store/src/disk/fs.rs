@@ -116,7 +116,8 @@ pub fn copy_dir(from: &Path, to: &Path) -> Result<(), DiskError> {
     fs::create_dir_all(to).map_err(failed("creating", to))?;
     for entry in fs::read_dir(from).map_err(failed("listing", from))? {
         let entry = entry.map_err(failed("listing", from))?;
-        let (source, target) = (entry.path(), to.join(entry.file_name()));
+        let source = entry.path();
+        let target = to.join(entry.file_name());
         if entry.file_type().map_err(failed("reading", &source))?.is_dir() {
             copy_dir(&source, &target)?;
         } else {
@@ -147,7 +148,8 @@ impl Disk for FsDisk {
     }
 
     fn rename(&self, from: &str, to: &str) -> Result<(), DiskError> {
-        let (from, to) = (self.path(from)?, self.path(to)?);
+        let from = self.path(from)?;
+        let to = self.path(to)?;
         fs::rename(&from, &to).map_err(failed("renaming", &from))
     }
 

@@ -175,7 +175,8 @@ mod tests {
     #[test]
     fn work_in_the_background_shows_no_part_of_a_batch() {
         let dir = tempfile::tempdir().unwrap();
-        let (map, key) = (Fjall::open(dir.path()).unwrap(), |n: u16| n.to_be_bytes().to_vec());
+        let map = Fjall::open(dir.path()).unwrap();
+        let key = |n: u16| n.to_be_bytes().to_vec();
         std::thread::scope(|scope| {
             let writer = scope.spawn(|| {
                 for round in 0..30 {

@@ -73,9 +73,11 @@ impl<R: Read> LargeValues<R> {
     fn value(&self, key: &[u8], row: Bytes) -> Result<Bytes, KvError> {
         let Some(Stub { pieces, tail }) = Stub::decode(&row) else { return Ok(row) };
         let most = (pieces as usize).saturating_mul(PIECE).min(MAX_ROW);
-        let (mut value, mut left) = (Vec::with_capacity(most + tail.len()), pieces);
+        let mut value = Vec::with_capacity(most + tail.len());
+        let mut left = pieces;
         if left > 0 {
-            let (first, end) = (piece_key(key, 0), piece_key(key, pieces));
+            let first = piece_key(key, 0);
+            let end = piece_key(key, pieces);
             self.0.scan((Included(&first), Excluded(&end)), false, &mut |_, piece| {
                 value.extend_from_slice(&piece);
                 left -= 1;
@@ -99,7 +101,9 @@ impl<R: Read> LargeValues<R> {
 
     /// The engine's writes for these. There must be no garbage.
     fn cut(&self, mut writes: Writes) -> Result<Writes, KvError> {
-        let (mut behind, mut removed, mut garbage) = (Writes::new(), 0, 0);
+        let mut behind = Writes::new();
+        let mut removed = 0;
+        let mut garbage = 0;
         for (key, value) in &mut writes {
             let mut pieces = 0;
             if let Some(value) = value.as_mut().filter(|it| it.len() > LARGE_VALUE || it.starts_with(STUB)) {
@@ -129,11 +133,13 @@ impl<R: Read> LargeValues<R> {
     /// The writes that remove some of the garbage, if there is any. The view ends with this.
     fn sweep(self) -> Result<Option<Writes>, KvError> {
         let Some(mut height) = self.0.get(&GARBAGE)? else { return Ok(None) };
-        let (mut height, mut writes) = (take_number(&mut height)?, Writes::new());
+        let mut height = take_number(&mut height)?;
+        let mut writes = Writes::new();
         while height > 0 && writes.len() < REMOVALS {
             height -= 1;
             let mut entry = self.0.get(&garbage_key(height))?.unwrap_or_default();
-            let (first, end) = (take_number(&mut entry)?, take_number(&mut entry)?);
+            let first = take_number(&mut entry)?;
+            let end = take_number(&mut entry)?;
             // Whatever an entry says, none that is in use and no more than a value can have.
             let unused = first.max(self.pieces(&entry)?)..end;
             writes.extend(unused.take(MAX_ROW / LARGE_VALUE).map(|number| (piece_key(&entry, number), None)));
@@ -207,7 +213,8 @@ mod tests {
     #[test]
     fn many_large_values_go_in_small_batches_also_over_a_crash() {
         let dir = tempfile::tempdir().unwrap();
-        let (map, large) = (LargeValues::<Redb>::open(dir.path()).unwrap(), Bytes::from(vec![7; 1 << 20]));
+        let map = LargeValues::<Redb>::open(dir.path()).unwrap();
+        let large = Bytes::from(vec![7; 1 << 20]);
         let all = |value: Option<Bytes>| Vec::from_iter((0..50).map(|key| (vec![key], value.clone())));
         map.apply(all(Some(large.clone()))).unwrap();
         // The batch alone, as a crash behind it leaves things.

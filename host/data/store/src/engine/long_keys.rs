@@ -78,13 +78,15 @@ impl<R: Read> Read for View<R> {
     /// Without recursion: a key can have thousands of segments.
     fn scan(&self, keys: Between<'_>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError> {
         let mut path = vec![Cursor::new(Link { node: ROOT, entries: u64::MAX }, keys, 0)];
-        let (mut key, mut goes_on) = (Vec::new(), true);
+        let mut key = Vec::new();
+        let mut goes_on = true;
         while goes_on && let Some(mut at) = path.pop() {
             let left = (at.from.as_ref().map(Vec::as_slice), at.to.as_ref().map(Vec::as_slice));
             if at.link.entries == 0 || cross(left) {
                 continue;
             }
-            let (prefix, mut found) = (entry(at.link.node, &[]).len(), None);
+            let prefix = entry(at.link.node, &[]).len();
+            let mut found = None;
             self.0.scan(left, back, &mut |stored, value| {
                 let rest = stored.get(prefix..).filter(|it| it.len() <= SEGMENT + 1).ok_or_else(damaged)?;
                 at.link.entries -= 1;
@@ -162,7 +164,9 @@ impl<R: Read> Changes<R> {
     }
 
     fn write(&mut self, mut rest: &[u8], value: Option<Bytes>) -> Result<(), KvError> {
-        let (mut links, mut at, stays) = (Vec::new(), Link { node: ROOT, entries: 1 }, value.is_some());
+        let mut links = Vec::new();
+        let mut at = Link { node: ROOT, entries: 1 };
+        let stays = value.is_some();
         let (key, was_there) = loop {
             let key = entry(at.node, rest);
             let found = if at.entries > 0 { self.get(&key)? } else { None };
@@ -277,7 +281,8 @@ mod tests {
             scans in vec((bound(), bound(), any::<bool>(), 1..30usize), 30),
         ) {
             let dir = tempfile::tempdir().unwrap();
-            let (map, mut model) = (LongKeys::<LargeValues<Redb>>::open(dir.path()).unwrap(), BTreeMap::new());
+            let map = LongKeys::<LargeValues<Redb>>::open(dir.path()).unwrap();
+            let mut model = BTreeMap::new();
             for batch in batches {
                 let value = |byte| Bytes::from(vec![byte; 40 * usize::from(byte)]);
                 let writes: Writes = batch.into_iter().map(|(key, byte)| (key, byte.map(value))).collect();

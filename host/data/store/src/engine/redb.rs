@@ -71,7 +71,8 @@ impl Redb {
         let pages = stats.allocated_pages() + stats.branch_pages();
         // An error here would end all writes, although the engine is sound.
         let Ok(file) = File::open(&self.path) else { return Ok(u64::MAX) };
-        let (mut file, mut page) = (BufReader::new(file), vec![0; stats.page_size()]);
+        let mut file = BufReader::new(file);
+        let mut page = vec![0; stats.page_size()];
         let mut holes = 0;
         for _ in 0..pages {
             // A page that was ever written begins with its type, and a hole reads as zeros.

@@ -109,7 +109,8 @@ impl Sled {
 
     /// Has sled remove the files of overwritten values. Those of the new ones must be synced. True if it has written.
     fn clear_blobs(&self) -> sled::Result<bool> {
-        let (mut least, bytes) = (self.blob_bytes.lock(), || dir_bytes(&self.dir.join("blobs")));
+        let mut least = self.blob_bytes.lock();
+        let bytes = || dir_bytes(&self.dir.join("blobs"));
         let now = bytes();
         *least = now.min(*least);
         let Some(db) = self.db.as_ref().filter(|_| now > *least + BLOB_GROWTH) else { return Ok(false) };
@@ -179,11 +180,14 @@ impl Read for View {
 
     fn scan(&self, keys: Between<'_>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError> {
         let (near, far) = if back { (keys.1, keys.0) } else { keys };
-        let (mut from, far) = (near.map(<[u8]>::to_vec), far.map(<[u8]>::to_vec));
+        let mut from = near.map(<[u8]>::to_vec);
+        let far = far.map(<[u8]>::to_vec);
         loop {
             let [near, end] = [&from, &far].map(|bound| bound.as_ref().map(Vec::as_slice));
             let keys = if back { (end, near) } else { (near, end) };
-            let (mut page, mut bytes, mut last) = (Vec::new(), 0, None);
+            let mut page = Vec::new();
+            let mut bytes = 0;
+            let mut last = None;
             scan(&self.dir, &self.rows, keys, back, &mut |key, value| {
                 bytes += key.len() + value.len();
                 page.push((key.to_vec(), Some(value)));
@@ -276,7 +280,8 @@ mod tests {
     fn closing_waits_for_a_thread_that_still_has_the_files() {
         let dir = tempfile::tempdir().unwrap();
         let sled = Sled::open(dir.path()).unwrap();
-        let (rows, (done, is_done)) = (sled.rows().unwrap().clone(), mpsc::channel());
+        let rows = sled.rows().unwrap().clone();
+        let (done, is_done) = mpsc::channel();
         thread::spawn(move || {
             thread::sleep(Duration::from_millis(200));
             done.send(()).unwrap();

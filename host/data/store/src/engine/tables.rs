@@ -97,7 +97,8 @@ fn scan_table(
     back: bool,
     limit: usize,
 ) -> Result<Vec<(Bytes, Bytes)>, KvError> {
-    let (mut out, mut bytes) = (Vec::new(), 0);
+    let mut out = Vec::new();
+    let mut bytes = 0;
     if limit == 0 {
         return Ok(out);
     }

@@ -379,7 +379,8 @@ impl FsGenerations {
 
     /// Copies rows while a `margin` is spare. Log and rows grow meanwhile, and batches would be refused before the copy is.
     fn copy_leaving(&self, margin: u64, from: &dyn KvRead, to: &dyn KvBackend) -> Result<(), KvError> {
-        let (mut filler, mut unchecked) = (Filler::new(to), 0);
+        let mut filler = Filler::new(to);
+        let mut unchecked = 0;
         for table in Table::ALL {
             for_each_row(from, table, |key, value| {
                 unchecked += footprint(key.len(), value.len());
@@ -610,7 +611,8 @@ mod tests {
     fn while_a_restore_cannot_sync_its_directory_both_generations_stay() {
         for (power_cut, want) in [(true, "old"), (false, "new")] {
             let temporary = tempfile::tempdir().unwrap();
-            let (dir, engine) = (temporary.path(), Engine::default());
+            let dir = temporary.path();
+            let engine = Engine::default();
             let restore = |value: &'static str| {
                 let mut batch = WriteBatch::new();
                 batch.put(Table::Rows, "key", value);
@@ -635,7 +637,8 @@ mod tests {
     fn a_rewrite_that_cannot_sync_its_directory_keeps_both_generations_and_ends_writing() {
         for power_cut in [true, false] {
             let temporary = tempfile::tempdir().unwrap();
-            let (dir, engine) = (temporary.path(), Engine::default());
+            let dir = temporary.path();
+            let engine = Engine::default();
             let rows = FsGenerations::open(dir, engine, None).unwrap();
             let mut batch = WriteBatch::new();
             batch.put(Table::Rows, "key", "value");

@@ -214,7 +214,8 @@ impl Rewritable {
     /// Copies the next rows of a table. Returns the last key if more rows may follow.
     fn copy_step(&self, table: Table, from: Bound<Bytes>) -> Result<Option<Bytes>, KvError> {
         let mut mode = self.mode();
-        let (mirror, original) = (mode.mirror()?, self.open());
+        let mirror = mode.mirror()?;
+        let original = self.open();
         let keys = (from.as_ref().map(|key| &key[..]), Bound::Unbounded);
         let rows = original.engine.scan(table, keys, false, STEP_ROWS)?;
         let last = rows.last().filter(|_| scan_goes_on(&rows, STEP_ROWS)).map(|(key, _)| key.clone());

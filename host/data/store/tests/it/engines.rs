@@ -339,7 +339,8 @@ fn random_batches_act_like_a_map(bench: &mut dyn Bench) {
     let steps = (prop::collection::vec(writes(), 0..8), any::<bool>());
     // One engine for all cases: each goes on where the one before ended.
     let ran = runner.run(&steps, |(steps, reopen)| {
-        let (mut bench, mut model) = (bench.lock().unwrap(), model.lock().unwrap());
+        let mut bench = bench.lock().unwrap();
+        let mut model = model.lock().unwrap();
         for writes in &steps {
             bench.engine().commit(batch(writes)).unwrap();
             play(&mut model, writes);
@@ -415,7 +416,8 @@ fn redb_keeps_no_room_for_rows_that_were_large() {
     for (long, large) in [(0, 1300), (0, 4000), (0, 40_000), (490, 1300), (8000, 0)] {
         for rest in [None, Some(vec![1])].into_iter().filter(|rest| long == 0 || rest.is_none()) {
             let bench = FileBench::new(Engine::Redb);
-            let (engine, mut sizes) = (bench.engine(), Vec::new());
+            let engine = bench.engine();
+            let mut sizes = Vec::new();
             for round in 0..24 {
                 let row = |n, long, value| (Table::Rows, [vec![round, n], vec![1; long]].concat(), value);
                 let small = || (0..200).map(|n| row(n, 0, Some(vec![1])));

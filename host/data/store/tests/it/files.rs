@@ -101,7 +101,8 @@ fn a_cut_off_file_holds_a_prefix_of_the_batches() {
         // The later bytes of the file as if some of their sectors had not been written yet. (redb's file is not
         // written in order; what it has to bear is that its last commit is not whole, which its header tells.)
         let differs = (0..new.len()).filter(|at| old.get(*at) != new.get(*at));
-        let (first, last) = (differs.clone().min().unwrap(), differs.max().unwrap());
+        let first = differs.clone().min().unwrap();
+        let last = differs.max().unwrap();
         for part in 0..8 {
             let mut torn = new.clone();
             let cut = if kind == Engine::Redb { 0 } else { first + (last - first) * part / 8 };
@@ -143,7 +144,8 @@ fn several_databases_of_one_process_do_not_wait_for_each_other() {
         let dir = tempfile::tempdir().unwrap();
         let (done, wait) = std::sync::mpsc::channel();
         for thread in 0..4_u32 {
-            let (path, done) = (dir.path().join(thread.to_string()), done.clone());
+            let path = dir.path().join(thread.to_string());
+            let done = done.clone();
             std::thread::spawn(move || {
                 for round in 0..4 {
                     let engine = open(kind, &path, None).unwrap();

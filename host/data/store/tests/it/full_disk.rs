@@ -100,7 +100,8 @@ fn writes_stop_before_the_disk_is_full_and_everything_stays_readable() {
         disk.fill(50 * MIB);
         let mut store = Store::new(kind, &disk);
         assert!(store.dir.join("ballast").exists());
-        let (mut n, mut synced) = (0, BTreeMap::new());
+        let mut n = 0;
+        let mut synced = BTreeMap::new();
         let refused = loop {
             if let Err(error) = store.commit(&[(n, 20_000)]) {
                 break error;

@@ -49,7 +49,8 @@ fn play(reopen: &mut dyn FnMut() -> Arc<dyn Generations>) {
     here.discard().unwrap();
     assert_eq!(both(&*here), ("two".into(), None));
     put(&*here.begin().unwrap(), "three").unwrap();
-    let (old, view) = (here.current(), here.current().view().unwrap());
+    let old = here.current();
+    let view = here.current().view().unwrap();
     assert_eq!(value(&*here.switch().unwrap()), "three");
     // Whoever reads from the old rows goes on with it.
     assert_eq!(
@@ -91,7 +92,8 @@ fn rows_are_replaced_as_a_whole() {
 #[test]
 fn a_switch_that_is_cut_short_leaves_the_old_rows_or_the_new() {
     let dir = tempfile::tempdir().unwrap();
-    let (rows, copied) = (dir.path().join("rows"), dir.path().join("copied"));
+    let rows = dir.path().join("rows");
+    let copied = dir.path().join("copied");
     let here = FsGenerations::open(&rows, Engine::Redb, None).unwrap();
     put(&*here.current(), "old").unwrap();
     here.current().sync().unwrap();

@@ -99,7 +99,8 @@ fn a_full_disk_takes_no_part_of_a_batch() {
 #[test]
 fn disk_and_engine_of_a_node_lose_power_together() {
     let faults = Faults::new(FaultPlan { crash_at: Some(3), ..FaultPlan::default() });
-    let (engine, disk) = (MemBackend::with_faults(faults.clone()), MemDisk::with_faults(faults.clone()));
+    let engine = MemBackend::with_faults(faults.clone());
+    let disk = MemDisk::with_faults(faults.clone());
     use numax_store::{Disk, DiskError};
     let file = disk.create("log").unwrap();
     engine.commit(row(0)).unwrap();

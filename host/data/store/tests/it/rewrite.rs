@@ -65,9 +65,11 @@ fn deleted_rows_free_their_space_while_commits_and_views_go_on() {
         let dir = tempfile::tempdir().unwrap();
         let rows = Rows::new(dir.path(), engine, None);
         rows.write(2000..2100, Some(50_000));
-        let (view, seen) = (rows.engine.view().unwrap(), contents(&rows.model));
+        let view = rows.engine.view().unwrap();
+        let seen = contents(&rows.model);
         rows.write(2000..2100, None);
-        let (before, steps) = (rows.files.file_bytes().rows, Cell::new(0));
+        let before = rows.files.file_bytes().rows;
+        let steps = Cell::new(0);
         let write_on_both_sides_of_the_step = || {
             let step = steps.replace(steps.get() + 1);
             for first in [step, 1400 + step, 3000 + step] {
@@ -98,7 +100,8 @@ fn commits_and_reads_on_another_thread_miss_nothing() {
     std::thread::scope(|scope| {
         let rewrites = scope.spawn(|| (0..5).for_each(|_| rows.files.rewrite(0, &|| false).unwrap()));
         for n in (0..).take_while(|_| !rewrites.is_finished()) {
-            let (key, length) = ((n * 100 + 1) % 1500, n as usize % 3000);
+            let key = (n * 100 + 1) % 1500;
+            let length = n as usize % 3000;
             rows.write(key..key + 1, Some(length));
             assert_eq!(rows.engine.get(Table::Rows, &key.to_be_bytes()).unwrap().unwrap().len(), length);
         }
@@ -110,7 +113,8 @@ fn commits_and_reads_on_another_thread_miss_nothing() {
 fn a_kill_at_any_step_leaves_all_synced_rows_and_no_copy() {
     let temporary = tempfile::tempdir().unwrap();
     let dir = temporary.path().join("rows");
-    let (rows, kills) = (Rows::new(&dir, Engine::Redb, None), RefCell::new(Vec::new()));
+    let rows = Rows::new(&dir, Engine::Redb, None);
+    let kills = RefCell::new(Vec::new());
     let kill = || {
         let step = kills.borrow().len();
         rows.write(0..20, Some(step));
@@ -150,7 +154,8 @@ fn a_rewrite_gives_way_to_a_flood_of_commits() {
     let rows = Rows::new(dir.path(), Engine::Redb, None);
     let flood = || {
         // Only the last write to a key reaches the files, which keeps this test fast.
-        let (mut batch, large) = (WriteBatch::new(), bytes::Bytes::from(vec![0; 1 << 20]));
+        let mut batch = WriteBatch::new();
+        let large = bytes::Bytes::from(vec![0; 1 << 20]);
         (0..70).for_each(|_| batch.put(Table::Rows, "flood", large.clone()));
         rows.model.commit(batch.clone()).unwrap();
         rows.engine.commit(batch).unwrap();
@@ -165,7 +170,8 @@ fn a_rewrite_gives_way_to_a_flood_of_commits() {
 fn a_rewrite_never_brings_back_rows_that_were_replaced() {
     for switch_at in [0, 4] {
         let dir = tempfile::tempdir().unwrap();
-        let (rows, steps) = (Rows::new(dir.path(), Engine::Redb, None), Cell::new(0));
+        let rows = Rows::new(dir.path(), Engine::Redb, None);
+        let steps = Cell::new(0);
         let switch = || {
             if steps.replace(steps.get() + 1) == switch_at {
                 rows.files.begin().unwrap();
@@ -185,7 +191,8 @@ fn a_rewrite_never_brings_back_rows_that_were_replaced() {
 #[test]
 fn a_disk_that_fills_cancels_the_rewrite_and_no_commit() {
     let Some(disk) = SmallDisk::new(64) else { return };
-    let (dir, room) = (disk.path().join("rows"), Room::watch(disk.path(), Reserve::default()));
+    let dir = disk.path().join("rows");
+    let room = Room::watch(disk.path(), Reserve::default());
     let rows = Rows::new(&dir, Engine::Redb, Some(Arc::new(room)));
     assert!(matches!(rows.files.rewrite(32 << 20, &|| false), Err(KvError::Low { .. })));
     let fill = || {

@@ -105,7 +105,8 @@ impl Toolchain for JavaScript {
 
         let component = work.join(format!("{}.wasm", project.name));
         let read = |path: &Path| fs::read(path).map_err(BuildError::io("read", path));
-        let (code, memory) = (read(&engine.join("engine.wasm"))?, read(&work.join("memory"))?);
+        let code = read(&engine.join("engine.wasm"))?;
+        let memory = read(&work.join("memory"))?;
         let bytes = wrap::component(&code, &memory, &report.uses, &report.without, &component)?;
         let own_sources = report.sources.iter().filter(|file| !file.starts_with(&package));
         let bytes = without_functions(bytes, locks::unused(project, own_sources))?;

@@ -72,7 +72,8 @@ impl Toolchain for Python {
         let temporary = temporary.path();
 
         ctx.step("read the module");
-        let (mut prepare, file) = (tools.script(&["-S"]), temporary.join("report.json"));
+        let mut prepare = tools.script(&["-S"]);
+        let file = temporary.join("report.json");
         prepare.arg(&tools.driver).args([&project.dir, &manifest.entry, &temporary.join("source"), &file]);
         let rules = serde_json::json!({
             "written": policy_folders(project, true),

@@ -108,7 +108,8 @@ const OLD: [&str; 10] = [
 /// What users read: there a family has one name.
 #[test]
 fn families_have_one_name() {
-    let (mut files, root) = (Vec::new(), repository());
+    let mut files = Vec::new();
+    let root = repository();
     for place in
         ["README.md", "wit", "docs/guides", "examples", "sdk-rust/src", "sdk-go", "sdk-js", "sdk-python"]
     {

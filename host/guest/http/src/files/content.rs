@@ -187,7 +187,9 @@ impl<C: Content> Body for Pieces<C> {
             return Poll::Ready(None);
         }
         if matches!(me.next, Next::Stored) {
-            let (file, rest, readers) = (me.file.clone(), me.rest.clone(), me.readers.clone());
+            let file = me.file.clone();
+            let rest = me.rest.clone();
+            let readers = me.readers.clone();
             // A task of its own: a body that is not polled again must not hold a permit.
             let read = tokio::spawn(async move { readers.read(move || file.read(&rest)).await? });
             me.next = Next::Coming(AbortOnDropHandle::new(read));

@@ -58,8 +58,10 @@ pub async fn respond(
     if !bodiless && request.method != Method::GET {
         return None;
     }
-    let (folder, name) = (folder.to_owned(), name(request.uri.path())?);
-    let (uri, headers) = (request.uri.clone(), request.headers.clone());
+    let folder = folder.to_owned();
+    let name = name(request.uri.path())?;
+    let uri = request.uri.clone();
+    let headers = request.headers.clone();
     let later = readers.clone();
     let look = move || {
         let mut looks = 1;

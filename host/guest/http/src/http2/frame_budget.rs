@@ -194,7 +194,9 @@ mod tests {
     fn tiny_frames_come_in_portions_and_all_arrive() {
         for (kind, bytes, portion) in [(DATA, 1, 64), (HEADERS, 1, 32), (HEADERS, 1000, 7), (0xf0, 1, 64)] {
             let sent = [vec![0; PREFACE], frame(kind, END_HEADERS, 1, &vec![0; bytes]).repeat(2000)].concat();
-            let (budget, mut got, mut polls) = (FrameBudget::default(), Vec::new(), 1);
+            let budget = FrameBudget::default();
+            let mut got = Vec::new();
+            let mut polls = 1;
             budget.begin();
             {
                 let mut input = BudgetedInput::new(&sent[..], &budget, Spare::of(1000));
@@ -226,7 +228,8 @@ mod tests {
         };
         let promise = frame(PUSH_PROMISE, END_HEADERS, 1, &[0, 0, 0, 2, 0x82, 0x82]);
         for frames in [promise, broken_by(DATA, 1), broken_by(CONTINUATION, LARGEST + 1)] {
-            let (sent, budget) = ([vec![0; PREFACE], frames].concat(), FrameBudget::default());
+            let sent = [vec![0; PREFACE], frames].concat();
+            let budget = FrameBudget::default();
             BudgetedInput::new(&sent[..], &budget, Spare::of(1))
                 .read_to_end(&mut Vec::new())
                 .await
@@ -237,8 +240,9 @@ mod tests {
     #[tokio::test]
     async fn a_head_of_several_frames_borrows_room_until_its_last_byte() {
         let head = [frame(HEADERS, 0, 1, &[0; 100]), frame(9, END_HEADERS, 1, &[0; 100])].concat();
-        let (sent, budget, spare) =
-            ([&[0; PREFACE], &head[..], &head].concat(), FrameBudget::default(), Spare::of(1));
+        let sent = [&[0; PREFACE], &head[..], &head].concat();
+        let budget = FrameBudget::default();
+        let spare = Spare::of(1);
         let mut unfinished = BudgetedInput::new(&sent[..sent.len() - 1], &budget, spare.clone());
         unfinished.read_to_end(&mut Vec::new()).await.unwrap();
         let whole = || BudgetedInput::new(&sent[..], &budget, spare.clone());
@@ -264,8 +268,9 @@ mod tests {
             (500, Vec::new(), Some(2)),
             (500, [head, trailers].concat(), None),
         ] {
-            let (sent, budget, spare) =
-                ([start.concat(), frames].concat(), FrameBudget::default(), Spare::of(3));
+            let sent = [start.concat(), frames].concat();
+            let budget = FrameBudget::default();
+            let spare = Spare::of(3);
             budget.count_streams(streams);
             let mut input = BudgetedInput::new(&sent[..], &budget, spare.clone());
             let read = input.read_to_end(&mut Vec::new()).await;

@@ -96,7 +96,9 @@ impl Frames {
 
 /// For the fuzzer: what is passed on of a stream that arrives in pieces of one size, and the kind and length of each frame.
 pub(crate) fn pass_on(stream: &[u8], piece: usize) -> (Vec<u8>, Vec<(u8, usize)>) {
-    let (mut frames, mut buffer, mut found) = (Frames::new(), vec![0; stream.len()], Vec::new());
+    let mut frames = Frames::new();
+    let mut buffer = vec![0; stream.len()];
+    let mut found = Vec::new();
     let mut output = ReadBuf::new(&mut buffer);
     for mut bytes in stream.chunks(piece) {
         while frames.finish(&mut bytes, &mut output)

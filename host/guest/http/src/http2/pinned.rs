@@ -218,7 +218,8 @@ mod tests {
 
         /// What h2 gets of it.
         async fn send(&mut self, bytes: &[u8], pieces: usize) -> Result<Vec<u8>> {
-            let (mut got, mut room) = (Vec::new(), vec![0; pieces]);
+            let mut got = Vec::new();
+            let mut room = vec![0; pieces];
             for piece in bytes.chunks(pieces) {
                 self.budget.begin();
                 self.output.write_all(piece).await?;
@@ -233,7 +234,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_connection_borrows_room_before_it_is_asked_to_end_however_its_bytes_are_cut() {
-        let (spare, budget) = (spare(9, 1), FrameBudget::default());
+        let spare = spare(9, 1);
+        let budget = FrameBudget::default();
         let mut client = Client::new(&budget, spare.clone()).await;
         for (stream, heads, full) in [(1, 256, false), (601, 1, true), (603, 255, true)] {
             client.send(&numbered(stream, frame(HEADERS, 5, 1, &[1; 503]).repeat(heads)), 7).await.unwrap();
@@ -256,7 +258,8 @@ mod tests {
         let before = numbered(1, [upload.repeat(10), unfit.concat()].concat());
         for (flags, priority) in [(4, &[][..]), (4 | PRIORITY, &[0x80, 0, 0, 0, 0xdb])] {
             for (length, pieces) in [(0, 7), (1, 1), (255, 7), (LARGEST - 6, 9000)] {
-                let (spare, budget) = (spare(1, 1), FrameBudget::default());
+                let spare = spare(1, 1);
+                let budget = FrameBudget::default();
                 let mut client = Client::new(&budget, spare.clone()).await;
                 assert!(client.send(&before, 9000).await.unwrap() == before);
                 assert_eq!(spare.all.available_permits(), 0);

@@ -37,8 +37,8 @@ struct Inbox {
 impl Received {
     pub(super) fn new(mut stream: RecvStream, announced: Option<u64>) -> Received {
         let window = (!stream.is_end_stream()).then(|| stream.flow_control().clone());
-        let (has_body, inbox) =
-            (window.is_some(), Arc::new(Mutex::new(Inbox { window, ..Inbox::default() })));
+        let has_body = window.is_some();
+        let inbox = Arc::new(Mutex::new(Inbox { window, ..Inbox::default() }));
         let copying = has_body.then(|| tokio::spawn(copy(stream, inbox.clone())));
         Received { inbox, announced, copying: copying.map(AbortOnDropHandle::new) }
     }
@@ -136,7 +136,8 @@ pub(super) mod tests {
 
     #[test]
     fn an_unread_body_holds_its_bytes_and_not_the_buffers_they_came_in() {
-        let (ours, plain) = (peak(|stream| Received::new(stream, None)), peak(|stream| stream));
+        let ours = peak(|stream| Received::new(stream, None));
+        let plain = peak(|stream| stream);
         assert!(ours < 400_000, "{ours} bytes");
         assert!(plain > 1_000_000, "h2 holds only {plain} bytes by itself: copying may be needless now");
     }

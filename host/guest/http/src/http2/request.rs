@@ -22,7 +22,8 @@ pub(super) fn header_count(headers: &HeaderMap) -> usize {
 
 /// The most memory that a request can hold while it is queued. A body can end with trailers of `max_head` bytes.
 pub(super) fn queued_size(request: &Request<RecvStream>, max_head: usize) -> usize {
-    let (uri, headers) = (request.uri(), request.headers());
+    let uri = request.uri();
+    let headers = request.headers();
     let host = uri.authority().map_or("", |host| host.as_str());
     let line = [request.method().as_str(), host, uri.path(), uri.query().unwrap_or("")].map(str::len);
     let fields = headers.iter().map(|(name, value)| name.as_str().len() + value.len() + FIELD_OVERHEAD);

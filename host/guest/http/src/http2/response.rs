@@ -38,7 +38,8 @@ impl Sender<'_> {
         let (mut head, mut body) = response.into_parts();
         let length = content_length(&head.headers).or(body.size_hint().exact());
         let has_body = !is_head && allows_body(head.status);
-        let (mut is_empty, mut first) = (!has_body || length == Some(0), None);
+        let mut is_empty = !has_body || length == Some(0);
+        let mut first = None;
         if has_body && grpc::must_hold_head(&head.headers, length) {
             first = tokio::select! {
                 biased;
@@ -112,7 +113,8 @@ impl Sender<'_> {
     /// Waits until h2 has written `length` bytes. Bytes of other streams earn time too: on a slow link they take turns.
     async fn wait_until_sent(&mut self, mut released: Released, length: usize) -> Result<(), Reason> {
         let clock = &mut self.clock;
-        let (mut credited, mut has_yielded) = (clock.count_transferred(0), false);
+        let mut credited = clock.count_transferred(0);
+        let mut has_yielded = false;
         poll_fn(|cx| {
             if Pin::new(&mut released).poll(cx).is_ready() {
                 clock.progress(clock.count_transferred(length).wrapping_sub(credited));

@@ -52,7 +52,8 @@ pub(crate) async fn serve<H: Handler>(
     socket: &Socket,
     peer: SocketAddr,
 ) -> Result<(), Error> {
-    let (budget, spare) = (FrameBudget::default(), budgets.spare());
+    let budget = FrameBudget::default();
+    let spare = budgets.spare();
     let (input, output) = tokio::io::split(stream);
     let stream = tokio::io::join(BudgetedInput::new(input, &budget, spare.clone()), output);
     let queue = StreamQueue::new(budgets.clone(), socket.connection().clone());
@@ -88,7 +89,9 @@ impl<H: Handler> Session<H> {
             .handshake(stream);
         let mut h2 =
             timeout(config.slow_timeout, handshake).await.map_err(|_| Reason::SETTINGS_TIMEOUT)??;
-        let (mut tasks, mut is_closing, mut idle_timeout) = (JoinSet::new(), false, config.slow_timeout);
+        let mut tasks = JoinSet::new();
+        let mut is_closing = false;
+        let mut idle_timeout = config.slow_timeout;
         loop {
             // Streams are accepted without a pause, because the decoded headers that h2 holds are in no budget.
             let next = poll_fn(|cx| {
@@ -178,7 +181,8 @@ impl<H: Handler> Session<H> {
         mut request: Request<Received>,
         respond: &mut SendResponse<Bytes>,
     ) -> Result<(), Error> {
-        let (config, exchange) = (&self.worker.shared.config, stream.begin_request());
+        let config = &self.worker.shared.config;
+        let exchange = stream.begin_request();
         join_cookies(request.headers_mut());
         let is_head = request.method() == Method::HEAD;
         let request = request.map(|body| RequestBody::new(body, config, stream));

@@ -80,7 +80,8 @@ mod tests {
 
     #[test]
     fn a_full_stream_is_not_written_to_again() {
-        let (mut tls, cx) = (BoundedTls::new(Deaf(0)), &mut Context::from_waker(std::task::Waker::noop()));
+        let mut tls = BoundedTls::new(Deaf(0));
+        let cx = &mut Context::from_waker(std::task::Waker::noop());
         assert!((0..9).all(|_| Pin::new(&mut tls).poll_write(cx, b"x").is_pending()));
         assert_eq!(tls.stream.0, 1);
     }

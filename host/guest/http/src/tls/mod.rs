@@ -44,7 +44,9 @@ impl TlsFiles {
     }
 
     fn parse(&self, content: &Content) -> Result<Arc<ServerConfig>, String> {
-        let ([chain, secret], cert, key) = (content.as_ref()?, self.cert.display(), self.key.display());
+        let [chain, secret] = content.as_ref()?;
+        let cert = self.cert.display();
+        let key = self.key.display();
         let chain = CertificateDer::pem_slice_iter(chain).collect::<Result<Vec<_>, _>>().unwrap_or_default();
         if chain.is_empty() {
             return Err(format!("{cert} holds no PEM certificate"));
@@ -92,7 +94,8 @@ impl Certificate {
 
     /// Follows the files for as long as it is polled.
     pub(crate) async fn renew(self: Arc<Self>) {
-        let (mut last, mut ends) = (self.first.clone(), end(&self.first));
+        let mut last = self.first.clone();
+        let mut ends = end(&self.first);
         let file = self.files.cert.display();
         loop {
             if let Some(ended) = ends.take_if(|ends| *ends < ASN1Time::now()) {

@@ -89,7 +89,8 @@ impl CpuMeter {
     /// # Errors
     /// The quota, if it is used up.
     pub fn check(&self) -> Result<(), Duration> {
-        let (now, call) = (metered_time(), self.call.lock());
+        let now = metered_time();
+        let call = self.call.lock();
         self.long.store(true, Ordering::Relaxed);
         let used = call.used + self.since_poll_began(now);
         self.quota.filter(|quota| used > *quota).map_or(Ok(()), Err)

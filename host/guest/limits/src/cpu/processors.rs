@@ -135,7 +135,8 @@ impl Processors {
         let permit = if is_expensive.is_ok() { self.loads.acquire().await } else { None };
         let processors = self.clone();
         let loading = tokio::task::spawn_blocking(move || {
-            let (_permit, (loaded, time)) = (permit, super::stopwatch::unmetered(load));
+            let _permit = permit;
+            let (loaded, time) = super::stopwatch::unmetered(load);
             processors.spent.fetch_add(nanos(time), Ordering::Relaxed);
             if time >= HEAVY {
                 processors.expensive_loads.store(EXPENSIVE_LOADS, Ordering::Relaxed);
@@ -248,7 +249,9 @@ impl Processors {
         let processors = self.clone();
         let done = tokio::task::spawn_blocking(move || {
             // It goes on when its caller is dropped, so it keeps its permit and counts itself.
-            let (_permit, began, done) = (permit, thread_time(), work());
+            let _permit = permit;
+            let began = thread_time();
+            let done = work();
             let time = thread_time().saturating_sub(began);
             processors.count(time, Duration::ZERO);
             (done, time)
@@ -312,7 +315,8 @@ mod tests {
 
     #[tokio::test]
     async fn work_beside_a_modules_calls_lets_others_go_after_a_few_polls() {
-        let (processors, polls) = (Arc::new(Processors::default()), Arc::new(AtomicUsize::new(0)));
+        let processors = Arc::new(Processors::default());
+        let polls = Arc::new(AtomicUsize::new(0));
         let mut all = tokio::task::JoinSet::new();
         for _ in 0..1000 {
             let polls = polls.clone();

@@ -20,7 +20,8 @@ pub(super) fn metered_time() -> Duration {
 
 /// Does work that the running call has not to pay for, and says how much processor time it took.
 pub(super) fn unmetered<T>(work: impl FnOnce() -> T) -> (T, Duration) {
-    let (began, done) = (metered_time(), work());
+    let began = metered_time();
+    let done = work();
     let time = metered_time().saturating_sub(began);
     UNMETERED.set(UNMETERED.get() + time);
     (done, time)
@@ -58,7 +59,8 @@ mod tests {
 
     #[test]
     fn a_thread_that_waits_spends_nothing() {
-        let (watch, before) = (Stopwatch::start(), thread_time());
+        let watch = Stopwatch::start();
+        let before = thread_time();
         std::thread::sleep(Duration::from_millis(50));
         let work = Duration::from_millis(2);
         let busy = thread_time() + work;
@@ -69,7 +71,8 @@ mod tests {
 
     #[test]
     fn work_for_another_is_not_in_the_time_of_a_poll() {
-        let (watch, work) = (Stopwatch::start(), Duration::from_millis(50));
+        let watch = Stopwatch::start();
+        let work = Duration::from_millis(50);
         let busy = thread_time() + work;
         let ((), others) = unmetered(|| while thread_time() < busy {});
         assert!(watch.stop() < others);

@@ -42,7 +42,8 @@ async fn request(pools: &Arc<Pools>, account: &Arc<Account>) -> Option<Instance>
 
 /// Grows an instance as a guest does, and then ends it.
 async fn grow(mut instance: Instance, total: u64, holds_lock: bool) -> bool {
-    let (mut wait, more) = (MemoryWait::default(), total - instance.memory.bytes());
+    let mut wait = MemoryWait::default();
+    let more = total - instance.memory.bytes();
     while !instance.memory.grow_to(total) {
         if !instance.memory.wait(&mut wait, more, holds_lock).await {
             return false;
@@ -76,7 +77,8 @@ impl EvictRequest for Evictable {
 
 #[test]
 fn admission_stops_above_three_quarters_of_the_memory_and_growth_does_not() {
-    let (pools, account) = (pools(), module());
+    let pools = pools();
+    let account = module();
     let mut running = fill(&pools, &account, 10);
     assert_eq!(account.usage().memory, 610);
     assert!(running[0].memory.grow_to(170));
@@ -86,7 +88,8 @@ fn admission_stops_above_three_quarters_of_the_memory_and_growth_does_not() {
 
 #[test]
 fn above_three_quarters_one_request_is_admitted_if_none_runs() {
-    let (pools, account) = (pools(), module());
+    let pools = pools();
+    let account = module();
     let mut buffers = Reservation::new(pools.clone(), account.clone());
     assert!(buffers.resize(700));
     assert_eq!(fill(&pools, &account, 10).len(), 1);
@@ -94,7 +97,8 @@ fn above_three_quarters_one_request_is_admitted_if_none_runs() {
 
 #[test]
 fn guests_that_a_neighbour_has_put_beyond_their_share_can_still_respond() {
-    let (pools, busy) = (pools(), module());
+    let pools = pools();
+    let busy = module();
     let mut running = start(&pools, &busy, 620).unwrap();
     let mut neighbour = Reservation::new(pools.clone(), module());
     assert!(neighbour.resize(304));
@@ -107,7 +111,8 @@ fn guests_that_a_neighbour_has_put_beyond_their_share_can_still_respond() {
 
 #[test]
 fn idle_instances_of_a_neighbour_are_evicted_only_if_that_helps() {
-    let (pools, neighbour) = (pools(), module());
+    let pools = pools();
+    let neighbour = module();
     let idle = Arc::new(Evictable(neighbour.clone(), fill(&pools, &neighbour, 10).into()));
     pools.register_idle(Arc::<Evictable>::downgrade(&idle));
     assert_eq!(fill(&pools, &Account::new(Some(10), Guarantee::NONE), 1).len(), 10);
@@ -134,7 +139,8 @@ fn full_neighbours_leave_a_module_the_sockets_of_its_guarantee() {
 
 #[test]
 fn requests_of_the_old_version_count_after_a_reload() {
-    let (pool, old) = (RequestPool::new(100, &[]), Account::new(Some(10), Guarantee::NONE));
+    let pool = RequestPool::new(100, &[]);
+    let old = Account::new(Some(10), Guarantee::NONE);
     let held =
         [old.clone(), old.next_version(Some(15))].map(|it| Vec::from_iter(from_fn(|| pool.try_acquire(&it))));
     assert_eq!(held.each_ref().map(Vec::len), [10, 5]);
@@ -142,7 +148,8 @@ fn requests_of_the_old_version_count_after_a_reload() {
 
 #[tokio::test]
 async fn requests_are_admitted_in_order_of_arrival_or_time_out() {
-    let (pools, account) = (pools(), module());
+    let pools = pools();
+    let account = module();
     let mut running = fill(&pools, &account, 1);
     let mut first = pin!(request(&pools, &account));
     assert!(is_pending(first.as_mut()));
@@ -153,7 +160,9 @@ async fn requests_are_admitted_in_order_of_arrival_or_time_out() {
 
 #[tokio::test]
 async fn a_stalled_request_is_evicted_for_its_own_module_only() {
-    let (pools, full, neighbour) = (pools(), module(), module());
+    let pools = pools();
+    let full = module();
+    let neighbour = module();
     let stalled = Arc::new(Evictable(full.clone(), fill(&pools, &full, 1).into()));
     pools.set_evictor(Arc::<Evictable>::downgrade(&stalled));
     let _admitted = request(&pools, &full).await.unwrap();
@@ -164,7 +173,8 @@ async fn a_stalled_request_is_evicted_for_its_own_module_only() {
 
 #[tokio::test]
 async fn a_growing_guest_goes_before_new_requests() {
-    let (pools, account) = (pools(), module());
+    let pools = pools();
+    let account = module();
     let [guest, other] = [100; 2].map(|bytes| start(&pools, &account, bytes).unwrap());
     let mut growing = pin!(grow(guest, 700, false));
     assert!(is_pending(growing.as_mut()));
@@ -176,14 +186,16 @@ async fn a_growing_guest_goes_before_new_requests() {
 
 #[tokio::test]
 async fn of_guests_that_wait_for_each_others_memory_only_the_last_fails() {
-    let (pools, account) = (pools(), module());
+    let pools = pools();
+    let account = module();
     let [a, b, c] = [200; 3].map(|bytes| grow(start(&pools, &account, bytes).unwrap(), 500, false));
     assert_eq!(tokio::join!(biased; a, b, c), (true, true, false));
 }
 
 #[tokio::test]
 async fn a_lock_holder_gets_the_memory_of_the_newest_lock_waiter() {
-    let (pools, account) = (pools(), module());
+    let pools = pools();
+    let account = module();
     let [holder, older, newer] = [200; 3].map(|bytes| start(&pools, &account, bytes).unwrap());
     let wait_for_lock = async |_instance: Instance| account.lock_wait_cancelled().await;
     let mut older = pin!(wait_for_lock(older));
@@ -194,7 +206,8 @@ async fn a_lock_holder_gets_the_memory_of_the_newest_lock_waiter() {
 
 #[tokio::test]
 async fn a_waiting_handler_does_not_make_a_request_look_deadlocked() {
-    let (pools, account) = (pools(), module());
+    let pools = pools();
+    let account = module();
     let [running, guest] = [300; 2].map(|bytes| start(&pools, &account, bytes).unwrap());
     let handlers = Instance {
         _permit: InstancePermit::for_handlers(&pools, &account).unwrap(),

@@ -78,7 +78,9 @@ struct Share {
 
 impl ClusterHold for Share {
     fn check(&self) -> Confirmation {
-        let (key, replica, protocol) = (self.key.clone(), self.replica.clone(), self.protocol.clone());
+        let key = self.key.clone();
+        let replica = self.replica.clone();
+        let protocol = self.protocol.clone();
         Box::pin(async move {
             // The rows decide, because they change together with the writes that follow a release.
             let found = lock_driver::read(&replica, Some(key.clone())).await?;
@@ -149,7 +151,8 @@ impl ClaimService {
     /// Refuses further turns with `reason`, and waits at most for `limit` until the node has released its locks.
     pub async fn release_locks(&self, reason: &str, limit: Duration) {
         let Some(running) = self.running.get() else { return };
-        let (limit, (reply, taken)) = (limit.min(RELEASE_TIMEOUT), oneshot::channel());
+        let limit = limit.min(RELEASE_TIMEOUT);
+        let (reply, taken) = oneshot::channel();
         self.send(LockCall::Close(reason.to_owned(), millis(limit / 2), reply));
         let released = async {
             if taken.await.is_ok() {

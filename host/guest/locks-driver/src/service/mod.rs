@@ -145,7 +145,8 @@ impl ClaimService {
                 (Config::alone(replica.node()), (digest >> 64) as u64)
             }
             Role::Configured | Role::Detached => {
-                let (file, reader) = (file.clone(), replica.reader());
+                let file = file.clone();
+                let reader = replica.reader();
                 let seat = numax_tasks::spawn_blocking(move || seat_file::load(&file, &reader)).await;
                 let seat = seat?.map_err(StartError::Seat)?;
                 (Config::new(replica.node(), self.name.clone(), self.voters.clone(), seat), rand::random())
@@ -158,7 +159,8 @@ impl ClaimService {
         protocol
             .claims()
             .delay_joining(self.is_restored_sole_voter.then(|| sole_voter::first_reason(network.is_some())));
-        let (protocol, started) = (Arc::new(Mutex::new(protocol)), Instant::now());
+        let protocol = Arc::new(Mutex::new(protocol));
+        let started = Instant::now();
         let (calls, incoming) = mpsc::unbounded_channel();
         let locks = LockDriver::new(protocol.clone(), replica.clone(), lineage.clone(), self.locks.clone());
         let task =

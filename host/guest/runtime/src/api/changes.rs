@@ -6,7 +6,8 @@ use crate::session::Session;
 
 impl Host for Session {
     async fn watch(&mut self, family: String, keys: String) -> Answer<()> {
-        let (kind, keys) = (super::family(&family)?, pattern(&keys)?);
+        let kind = super::family(&family)?;
+        let keys = pattern(&keys)?;
         self.watch(kind, keys)
     }
 }

@@ -59,7 +59,8 @@ pub(crate) fn add_to_linker(linker: &mut Linker<Data>) -> wasmtime::Result<()> {
         Ok(Job::new(Size::Large, held, move || crypto::pbkdf2(&hash, &password, &salt, iterations, length)))
     })?;
     link(l, "scrypt", |(password, salt, n, r, p, length): (Bytes, Bytes, u32, u32, u32, u32)| {
-        let (scrypt, held) = (Scrypt::new(n, r, p)?, password.len() + salt.len());
+        let scrypt = Scrypt::new(n, r, p)?;
+        let held = password.len() + salt.len();
         let job = Job::new(Size::Large, held, move || scrypt.derive(&password, &salt, length));
         Ok(Job { working: scrypt.memory(), ..job })
     })?;
@@ -97,7 +98,8 @@ fn cipher_job<T: Send + 'static>(
 ) -> Job<T> {
     let Cipher { name, iv, additional_data, tag_length } = cipher;
     let held = name.len() + iv.len() + additional_data.len() + key.len() + data.len();
-    let (cipher, working) = (crypto::Cipher { name, iv, additional_data, tag_length }, data.len() as u64);
+    let cipher = crypto::Cipher { name, iv, additional_data, tag_length };
+    let working = data.len() as u64;
     Job { working, ..Job::new(Size::Small, held, move || apply(&cipher, &key, &data)) }
 }
 

@@ -85,7 +85,8 @@ impl Host for Session {
     }
 
     async fn diff(&mut self, key: String, since: Option<Vec<u8>>) -> Answer<Vec<u8>> {
-        let (key, bytes) = (self.readable(Doc, &key)?, since.as_ref().map_or(0, Vec::len));
+        let key = self.readable(Doc, &key)?;
+        let bytes = since.as_ref().map_or(0, Vec::len);
         // Enough for 150,000 clients.
         fits("state vector", bytes, MAX_TEXT)?;
         let _held = self.hold_bytes(bytes)?;

@@ -27,7 +27,8 @@ impl Host for Session {
     }
 
     async fn set(&mut self, key: String, value: Vec<u8>, ttl_ms: u64) -> Answer<()> {
-        let (key, _held) = (self.writable(KIND, &key, value.len())?, self.hold_bytes(value.len())?);
+        let key = self.writable(KIND, &key, value.len())?;
+        let _held = self.hold_bytes(value.len())?;
         let value = bytes::Bytes::from(value);
         let start = time(self).await?.start_of_ttl(ttl_ms).map_err(SessionError::Unavailable)?;
         self.step(|draft| numax_expiry::set(draft, &key, value.clone(), ttl_ms, start)).await

@@ -29,7 +29,9 @@ async fn elements(session: &mut Session, key: &Key, range: &Range) -> Answer<Lis
         return Err(SessionError::Invalid("a range of list elements cannot have a prefix".to_owned()));
     }
     let bound = |id: &Option<String>| id.as_deref().map(element).transpose();
-    let (after, before, limit) = (bound(&range.after)?, bound(&range.before)?, page::limit(range));
+    let after = bound(&range.after)?;
+    let before = bound(&range.before)?;
+    let limit = page::limit(range);
     let found = session
         .step(|d| d.list_entries(key, after.as_ref(), before.as_ref(), range.backwards, limit))
         .await?;
@@ -39,13 +41,15 @@ async fn elements(session: &mut Session, key: &Key, range: &Range) -> Answer<Lis
 
 impl Host for Session {
     async fn insert(&mut self, key: String, r#where: Place, value: Vec<u8>) -> Answer<String> {
-        let (place, value) = (place(&r#where)?, Bytes::from(value));
+        let place = place(&r#where)?;
+        let value = Bytes::from(value);
         let insert = |d: &mut Draft, key: &Key| d.list_insert(key, &place, value.clone());
         self.write(List, &key, value.len(), insert).await.map(|id| id.to_string())
     }
 
     async fn move_(&mut self, key: String, id: String, r#where: Place) -> Answer<()> {
-        let (id, place) = (element(&id)?, place(&r#where)?);
+        let id = element(&id)?;
+        let place = place(&r#where)?;
         self.write(List, &key, id.bytes().len(), |d, key| d.list_move(key, &id, &place)).await
     }
 
@@ -57,7 +61,8 @@ impl Host for Session {
     }
 
     async fn set(&mut self, key: String, id: String, value: Vec<u8>) -> Answer<()> {
-        let (id, value) = (element(&id)?, Bytes::from(value));
+        let id = element(&id)?;
+        let value = Bytes::from(value);
         self.write(List, &key, value.len(), |d, key| d.list_set(key, &id, value.clone())).await
     }
 
@@ -79,7 +84,8 @@ impl Host for Session {
 
     async fn clear(&mut self, key: String, mut within: Range) -> Answer<bool> {
         let key = self.writable(List, &key, 0)?;
-        let (limit, mut removed) = (within.limit, 0);
+        let limit = within.limit;
+        let mut removed = 0;
         loop {
             let ListPage { items, next } = match elements(self, &key, &within).await {
                 // A call that fails has changed nothing.

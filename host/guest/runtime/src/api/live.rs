@@ -15,7 +15,8 @@ const MAX_NAME: usize = 1 << 10;
 
 impl Host for Session {
     async fn follow(&mut self, family: String, keys: String, news: bool) -> Answer<()> {
-        let (kind, keys) = (self::family(&family)?, pattern(&keys)?);
+        let kind = self::family(&family)?;
+        let keys = pattern(&keys)?;
         self.listens(kind, &keys)?;
         let granted = self.grant().policy().access(kind).read.widest();
         self.live.add(|plan| {

@@ -47,7 +47,8 @@ impl Host for Session {
     }
 
     async fn set(&mut self, key: String, field: String, value: Vec<u8>) -> Answer<()> {
-        let (size, value) = (field.len() + value.len(), Bytes::from(value));
+        let size = field.len() + value.len();
+        let value = Bytes::from(value);
         self.write(Map, &key, size, |d, key| d.map_set(key, field.as_bytes(), value.clone())).await
     }
 
@@ -56,7 +57,8 @@ impl Host for Session {
     }
 
     async fn set_default(&mut self, key: String, field: String, value: Vec<u8>) -> Answer<()> {
-        let (size, value) = (field.len() + value.len(), Bytes::from(value));
+        let size = field.len() + value.len();
+        let value = Bytes::from(value);
         self.write(Map, &key, size, |d, key| d.map_set_default(key, field.as_bytes(), value.clone())).await
     }
 

@@ -106,8 +106,10 @@ pub(super) async fn within<T: Size>(
     if let Some(values) = values {
         session.listable(values, &range.prefix)?;
     }
-    let (limit, mut rest) = (limit(range), names_of(range));
-    let (mut found, mut bytes) = (Vec::<(String, T)>::new(), 0);
+    let limit = limit(range);
+    let mut rest = names_of(range);
+    let mut found = Vec::<(String, T)>::new();
+    let mut bytes = 0;
     loop {
         let Some(stretch) = access.map_or_else(|| Some(rest.clone()), |it| stretch(&it.read, &rest)) else {
             break;
@@ -160,7 +162,8 @@ pub(super) async fn entries<T: Size>(
 ) -> Answer<Part<(String, T)>> {
     let (keys, next) = keys(session, kind, range).await?;
     let _keys = session.hold_bytes(keys.iter().map(|key| ENTRY + key.len()).sum())?;
-    let (mut found, mut bytes) = (Vec::<(String, T)>::new(), 0);
+    let mut found = Vec::<(String, T)>::new();
+    let mut bytes = 0;
     for name in keys {
         let key = Session::key(&name)?;
         let Some(value) = session.step(|draft| get(draft, &key)).await? else { continue };
@@ -193,7 +196,8 @@ pub(super) async fn first<N, T: Size>(
     names: &[N],
     mut get: impl FnMut(&mut Draft, &N) -> Result<T, DraftError>,
 ) -> Answer<Vec<T>> {
-    let (mut found, mut bytes) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut bytes = 0;
     for name in names {
         let value = session.step(|draft| get(draft, name)).await?;
         bytes += value.size();
@@ -215,7 +219,8 @@ pub(super) async fn clear(
     mut read: impl FnMut(&mut Draft, &Names, usize) -> Result<Page<(Bytes, ())>, DraftError>,
     mut remove: impl FnMut(&mut Draft, &str) -> Result<(), DraftError>,
 ) -> Answer<bool> {
-    let (limit, mut removed) = (range.limit, 0);
+    let limit = range.limit;
+    let mut removed = 0;
     loop {
         let (names, next) = match within(session, &range, None, &mut read).await {
             // A call that fails has changed nothing.

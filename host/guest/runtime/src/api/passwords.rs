@@ -64,7 +64,8 @@ impl Session {
             )
         };
         let hash = PasswordHash::new(&hash).ok().filter(|hash| hash.hash.is_some()).ok_or_else(no_hash)?;
-        let (cost, (memory, passes)) = (Params::try_from(&hash).map_err(|_| no_hash())?, MAX_COST);
+        let cost = Params::try_from(&hash).map_err(|_| no_hash())?;
+        let (memory, passes) = MAX_COST;
         if cost.m_cost() > memory || cost.t_cost() > passes {
             return Err(SessionError::Invalid(format!("a hash can use at most m={memory} and t={passes}")));
         }

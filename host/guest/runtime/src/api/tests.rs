@@ -74,7 +74,8 @@ async fn a_listing_does_not_walk_over_what_the_module_may_not_read() {
         backwards: false,
         limit: Default::default(),
     };
-    let (mut session, mut read) = (session().await, 0);
+    let mut session = session().await;
+    let mut read = 0;
     let listed = within(&mut session, &all, Some(Kind::Register.into()), |draft, range, limit| {
         let page = draft.keys(Kind::Register, range, limit)?;
         read += page.items.len();
@@ -85,7 +86,8 @@ async fn a_listing_does_not_walk_over_what_the_module_may_not_read() {
 
 #[tokio::test]
 async fn a_turn_does_not_keep_all_that_it_has_read() {
-    let (mut session, mut attempts) = (session().await, 0);
+    let mut session = session().await;
+    let mut attempts = 0;
     for number in (0..400).chain([0]) {
         attempts = 0;
         let read = session.step(|draft| {
@@ -102,7 +104,8 @@ async fn move_stock(both: &mut [Session; 2], order: u32, lock: bool) -> (i64, i6
     let [source, target] = ["source", "target"].map(|name| format!("{name} {order} {lock}"));
     both[0].increment(source.clone(), 5).await.unwrap();
     both[0].commit().await.unwrap();
-    let (mut done, mut left) = ([0; 2], [0; 2]);
+    let mut done = [0; 2];
+    let mut left = [0; 2];
     // Who had to wait makes the rest of its calls afterwards.
     for who in (0..10).map(|bit| (order >> bit & 1) as usize).chain([0, 1].repeat(5)) {
         let session = &mut both[who];
@@ -146,7 +149,9 @@ async fn answers_count_as_memory_until_the_next_one_or_the_end_of_the_turn() {
     use crate::api::bindings::host::{lists, local, maps, registers};
     let grants = "registers = ['k']\nmaps = ['k']\nlists = ['k']\ndocs = ['k']\nlocal = ['k']";
     let [mut session] = sessions(empty_replica(), grants);
-    let (s, k, value) = (&mut session, || "k".to_owned(), || vec![b'x'; 500_000]);
+    let s = &mut session;
+    let k = || "k".to_owned();
+    let value = || vec![b'x'; 500_000];
     let all = || Range { prefix: String::new(), after: None, before: None, backwards: false, limit: 0 };
     registers::Host::set(s, k(), value()).await.unwrap();
     local::Host::set(s, k(), value()).await.unwrap();
@@ -179,7 +184,8 @@ async fn answers_count_as_memory_until_the_next_one_or_the_end_of_the_turn() {
         docs::Host::diff(s, k(), None),
     );
     registers::Host::get(s, k()).await.unwrap();
-    let (with, error) = (held(), crate::session::SessionError::Invalid(String::new()));
+    let with = held();
+    let error = crate::session::SessionError::Invalid(String::new());
     crate::api::bindings::host::common::Host::convert_error(s, error).unwrap();
     assert!(with - held() > 400_000, "a call that fails has no answer");
     registers::Host::get(s, k()).await.unwrap();
@@ -222,7 +228,8 @@ async fn handlers_read_and_write_although_requests_hold_all_memory() {
     use crate::api::bindings::host::registers;
     let [mut request, mut handlers] = sessions(empty_replica(), "registers = ['k']");
     handlers.grant_handler_allowance();
-    let (mut all, mut bytes) = (request.hold(), 0);
+    let mut all = request.hold();
+    let mut bytes = 0;
     while all.resize(bytes).is_ok() {
         bytes += 64 << 10;
     }

@@ -166,7 +166,9 @@ mod tests {
     #[test]
     fn each_timer_has_one_winner_among_those_who_run_the_module_and_live() {
         let candidate = |node, module| Candidacy::new(&Bus::default(), NodeId([node; 32]), module);
-        let (a, b, stranger) = (candidate(1, "mail"), candidate(2, "mail"), candidate(3, "shop"));
+        let a = candidate(1, "mail");
+        let b = candidate(2, "mail");
+        let stranger = candidate(3, "shop");
         for (to, of) in [(&a, &b), (&b, &a), (&a, &stranger), (&b, &stranger)] {
             tell(to, of, PeerState::Suspect);
         }
@@ -180,7 +182,8 @@ mod tests {
     #[test]
     fn further_facts_follow_the_timers_and_are_cut_to_fit() {
         let candidate = |node| Candidacy::new(&Bus::default(), NodeId([node; 32]), "mail");
-        let (a, b) = (candidate(1), candidate(2));
+        let a = candidate(1);
+        let b = candidate(2);
         b.bus.extend_facts(vec![7; 600].into());
         tell(&a, &b, PeerState::Alive);
         assert_eq!(a.bus.peers()[0].further_facts(), [7; MAX_FACTS - 13]);
@@ -189,7 +192,8 @@ mod tests {
 
     #[test]
     fn a_name_that_looks_like_another_on_one_node_does_not_on_the_next() {
-        let (here, mut seen) = (Bus::default(), std::collections::HashMap::new());
+        let here = Bus::default();
+        let mut seen = std::collections::HashMap::new();
         let salt = here.0.candidates.lock().salt;
         let mut names = (0..).map(|number: u64| number.to_string());
         let (own, twin) =

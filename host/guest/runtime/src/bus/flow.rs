@@ -248,7 +248,8 @@ mod tests {
     use numax_crdt::Origin;
 
     fn linked() -> (Arc<Flow>, Instant) {
-        let (flow, now) = (Arc::<Flow>::default(), Instant::now());
+        let flow = Arc::<Flow>::default();
+        let now = Instant::now();
         flow.acknowledged(None, &[(0, 0)], now);
         (flow, now)
     }
@@ -266,8 +267,12 @@ mod tests {
         const BATCH: u32 = 20_000;
         for (per_second, round_trip) in [(500_000, 20), (5_000_000, 300), (1_000_000, 700), (100_000_000, 1)]
         {
-            let ((flow, start), round_trip) = (linked(), Duration::from_millis(round_trip));
-            let (mut link, mut is_free, mut seq, mut longest) = (VecDeque::new(), start, 0, Duration::ZERO);
+            let (flow, start) = linked();
+            let round_trip = Duration::from_millis(round_trip);
+            let mut link = VecDeque::new();
+            let mut is_free = start;
+            let mut seq = 0;
+            let mut longest = Duration::ZERO;
             for now in (0..30_000).map(|ms| start + Duration::from_millis(ms)) {
                 while let Some((_, seq)) = link.pop_front_if(|(back, _)| *back <= now) {
                     flow.acknowledged(dot(seq), &[(0, 0)], now);

@@ -58,7 +58,8 @@ impl Topics {
     pub(super) fn matches(&self, topic: &str) -> bool {
         let mut left = vec![u64::MAX; self.patterns.len().div_ceil(64)];
         let any = |bits: &Bits, left: &[u64]| bits.iter().any(|(at, word)| left[*at] & word != 0);
-        let (mut next, mut segments) = (left.clone(), topic.split('.').peekable());
+        let mut next = left.clone();
+        let mut segments = topic.split('.').peekable();
         for level in &self.levels {
             let Some(segment) = segments.next().filter(|segment| !segment.is_empty()) else { break };
             if level.wanting.get(">").is_some_and(|bits| any(bits, &left)) {

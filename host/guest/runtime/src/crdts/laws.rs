@@ -38,7 +38,8 @@ pub(crate) fn check(component: &InstancePre<StoreLimits>, limit: Duration, mib: 
         });
     }
     let instance = component.instantiate(&mut store)?;
-    let (guest, mut distinct) = (CrdtType::of(&mut store, instance)?, BTreeSet::new());
+    let guest = CrdtType::of(&mut store, instance)?;
+    let mut distinct = BTreeSet::new();
     for round in 0..ROUNDS {
         let mut sample = |number| guest.sample.call(&mut store, (seed(3 * round + number),));
         let states = [sample(0)?.0, sample(1)?.0, sample(2)?.0];
@@ -58,7 +59,8 @@ fn seed(number: u64) -> u64 {
 }
 
 fn laws([a, b, c]: &[State; 3], mut merge: impl FnMut(&[u8], &[u8]) -> Result<State>) -> Result<()> {
-    let (ab, bc) = (merge(a, b)?, merge(b, c)?);
+    let ab = merge(a, b)?;
+    let bc = merge(b, c)?;
     for (law, left, right) in [
         ("idempotent: merge(a, a) and a", merge(a, a)?, a.clone()),
         ("commutative: merge(a, b) and merge(b, a)", ab.clone(), merge(b, a)?),

@@ -48,7 +48,8 @@ async fn update(store: &mut Store<'_>, name: &str, state: State) -> Result<()> {
     let (state, seen) = merged(store, &key, Some(state)).await?;
     let state = Bytes::from(state.unwrap_or_default());
     fits("merged state", state.len(), MAX_STATE)?;
-    let (session, field) = (&mut store.data_mut().session, blake3::hash(&state).to_hex());
+    let session = &mut store.data_mut().session;
+    let field = blake3::hash(&state).to_hex();
     session
         .write(Map, name, field.len() + state.len(), |d, key| d.map_set(key, field.as_bytes(), state.clone()))
         .await?;
@@ -70,7 +71,8 @@ async fn merged(
     if store.data().merger.is_none() {
         return Err(no_merger().into());
     }
-    let (mut rest, mut seen) = (Range::default(), None);
+    let mut rest = Range::default();
+    let mut seen = None;
     loop {
         let page = store.data_mut().session.step(|d| d.map_entries(key, &rest, PAGE)).await?;
         seen.get_or_insert_with(|| page.items.iter().map(|(field, _)| field.clone()).collect());

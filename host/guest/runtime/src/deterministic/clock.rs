@@ -108,7 +108,8 @@ mod tests {
     #[test]
     fn the_clock_goes_to_the_next_deadline_only_when_all_wait() {
         let clock = Clock::new(1000);
-        let (late, soon) = (clock.wait(5_000_000), clock.wait(2_000_000));
+        let late = clock.wait(5_000_000);
+        let soon = clock.wait(2_000_000);
         assert!(!clock.come(2_000_000, soon, false));
         assert!(!clock.come(5_000_000, late, true), "another comes first");
         assert!(clock.come(2_000_000, soon, true));

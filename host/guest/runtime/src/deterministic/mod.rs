@@ -157,7 +157,8 @@ mod tests {
             (world.node_id(), (world.given().now_ms)(), draw(), draw())
         };
         assert_eq!(of(7), of(7));
-        let (one, other) = (of(7), of(8));
+        let one = of(7);
+        let other = of(8);
         assert!(one.0 != other.0 && one.1 != other.1 && one.2 != other.2);
         assert_ne!(one.2, one.3, "ids go on");
         // Frozen: a recorded seed must mean the same in later versions.

@@ -178,8 +178,12 @@ impl GateBody {
         gate: Arc<Gate>,
         room: Option<Reservation>,
     ) -> HyperOutgoingBody {
-        let (held, last, wait) = (None, None, None);
-        let (ended, cutting, done) = (false, false, false);
+        let held = None;
+        let last = None;
+        let wait = None;
+        let ended = false;
+        let cutting = false;
+        let done = false;
         let left = length;
         GateBody { inner, tags, gate, held, left, last, wait, ended, cutting, done, _room: room }
             .boxed_unsync()

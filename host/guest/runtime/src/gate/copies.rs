@@ -83,7 +83,8 @@ pub async fn wait_for_copies(backend: &dyn Backend, policy: &Policy) -> bool {
 
 /// Waits until the log is durable as far as reads can see. After a failure, reads may have seen more than it kept.
 async fn is_durable(replica: &Replica) -> bool {
-    let (gate, reader) = (Gate::default(), replica.reader());
+    let gate = Gate::default();
+    let reader = replica.reader();
     gate.follow(replica.durable());
     gate.wait(reader.seen(Mark::default())).await
 }

@@ -88,7 +88,8 @@ impl Gate {
     pub(crate) fn settled(self: &Arc<Self>) -> impl Future<Output = Option<Tag>> + Send + use<> {
         let steps = self.progress.as_ref().map(|progress| (progress, progress.steps()));
         let open = steps.filter(|(progress, steps)| !progress.is_committed(*steps)).map(|(_, steps)| steps);
-        let (gate, tag) = (self.clone(), self.tag());
+        let gate = self.clone();
+        let tag = self.tag();
         async move {
             match (&gate.progress, open) {
                 (Some(progress), Some(steps)) => progress.committed(steps).await.then(|| gate.tag()),

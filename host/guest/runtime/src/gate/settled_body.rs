@@ -59,7 +59,8 @@ impl SettledBody {
         is_response: bool,
         source: watch::Sender<Source>,
     ) -> SettledBody {
-        let (tags, tagged) = (Tags::new(is_response), VecDeque::new());
+        let tags = Tags::new(is_response);
+        let tagged = VecDeque::new();
         SettledBody { inner: Some(inner), gate, tags, unsettled: None, tagged, source }
     }
 
@@ -76,7 +77,8 @@ impl SettledBody {
 
     /// Puts it behind the gate. `length` is its `Content-Length`.
     pub(crate) fn gated(self, length: Option<u64>, room: Option<Reservation>) -> WasiBody {
-        let (tags, gate) = (self.tags.clone(), self.gate.clone());
+        let tags = self.tags.clone();
+        let gate = self.gate.clone();
         GateBody::wrap(self.boxed_unsync(), length, tags, gate, room)
     }
 

@@ -42,7 +42,9 @@ impl AllRows {
         if !known.counting && known.rests_until.is_none_or(|until| until <= Instant::now()) {
             known.counting = true;
             drop(known);
-            let (all, reader, (counting, done)) = (self.clone(), reader.clone(), mpsc::channel::<()>());
+            let all = self.clone();
+            let reader = reader.clone();
+            let (counting, done) = mpsc::channel::<()>();
             numax_tasks::spawn_blocking(move || {
                 // Storage that cannot be read fails the module's own count too.
                 let _ = all.count(&reader, enough);
@@ -69,7 +71,8 @@ impl AllRows {
         if let Some((_, counted)) = last.filter(|(began, _)| *began > asked) {
             return Ok(counted);
         }
-        let (began, before) = (Instant::now(), self.known.lock().added);
+        let began = Instant::now();
+        let before = self.known.lock().added;
         let counted = count()?;
         *last = Some((began, counted));
         let mut known = self.known.lock();
@@ -87,7 +90,9 @@ mod tests {
 
     #[test]
     fn modules_that_ask_at_once_share_a_count_and_a_later_one_gets_its_own() {
-        let (all, counts, ready) = (AllRows::default(), AtomicU64::new(0), Barrier::new(10));
+        let all = AllRows::default();
+        let counts = AtomicU64::new(0);
+        let ready = Barrier::new(10);
         let count = || {
             std::thread::sleep(QUICK);
             Ok(counts.fetch_add(1, Ordering::Relaxed) + 1)

@@ -163,7 +163,8 @@ impl AuditLog {
     /// Begins to keep what it can of the file that has been replaced.
     fn keep_older(&self, replaced: File, path: &Path) {
         self.wait_for_keeper();
-        let (path, max) = (path.to_owned(), MAX_KEPT.min(self.max_bytes / 2));
+        let path = path.to_owned();
+        let max = MAX_KEPT.min(self.max_bytes / 2);
         let failed =
             |error: io::Error| tracing::warn!(%error, "older records of the audit log were not kept");
         let keep = move || keep_latest(replaced, &path, max).unwrap_or_else(failed);
@@ -203,7 +204,8 @@ impl AuditLog {
 /// and of denied calls apart.
 fn keep_latest(newer: File, path: &Path, max: u64) -> io::Result<()> {
     let older = path.with_added_extension("2");
-    let (mut kept, mut all) = (BTreeMap::<_, (u64, VecDeque<(usize, Vec<u8>)>)>::new(), 0);
+    let mut kept = BTreeMap::<_, (u64, VecDeque<(usize, Vec<u8>)>)>::new();
+    let mut all = 0;
     let files = open_if_there(&older)?.into_iter().chain([newer]);
     for (number, line) in files.flat_map(|file| BufReader::new(file).split(b'\n')).enumerate() {
         let line = line?;

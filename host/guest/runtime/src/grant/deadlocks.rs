@@ -128,7 +128,8 @@ mod tests {
 
     #[test]
     fn one_turn_of_a_circle_is_refused_and_none_with_a_document_if_possible() {
-        let (waits, [one, other]) = (Waits::default(), [1, 2].map(|module| Exclusive::lock(module, "a")));
+        let waits = Waits::default();
+        let [one, other] = [1, 2].map(|module| Exclusive::lock(module, "a"));
         let [x, y] = ["x", "y"].map(|name| Exclusive::document(&Key::new(name.to_owned()).unwrap()));
         for (turns, refused) in [
             ([(one, x), (x, other), (other, one)], [false, false, true]),

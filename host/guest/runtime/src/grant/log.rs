@@ -72,7 +72,8 @@ impl LogRoom {
 
     /// In the background: a disk may be slow to answer, and this thread runs other modules too.
     fn look(&self) {
-        let (backend, found) = (self.backend.get().and_then(Weak::upgrade), self.is_nearly_full.clone());
+        let backend = self.backend.get().and_then(Weak::upgrade);
+        let found = self.is_nearly_full.clone();
         let look = move || {
             let disk = backend.and_then(|backend| backend.disk());
             found.store(disk.is_some_and(|disk| disk.free < usual_reserve(disk)), Relaxed);

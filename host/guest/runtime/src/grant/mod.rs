@@ -110,7 +110,8 @@ impl ModuleGrant {
         let now = deterministic.as_ref().map_or_else(Instant::now, |world| world.instant());
         let quotas = policy.quotas();
         let bucket = |n: Option<u64>| n.map(|n| Bucket::new(n, now));
-        let (ops, bytes) = (bucket(quotas.ops_per_sec), bucket(quotas.bytes_written_per_sec));
+        let ops = bucket(quotas.ops_per_sec);
+        let bytes = bucket(quotas.bytes_written_per_sec);
         let module = Lasting {
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
             log_room: LogRoom::default(),

@@ -125,7 +125,8 @@ impl Storage {
         disk: impl FnOnce() -> Option<u64> + Send + 'static,
         open: u64,
     ) -> Result<(), SessionError> {
-        let (mut refused, storage) = (self.refused.clone().lock_owned().await, self.clone());
+        let mut refused = self.refused.clone().lock_owned().await;
+        let storage = self.clone();
         if self.has_allowance(open) {
             return Ok(());
         }
@@ -140,8 +141,8 @@ impl Storage {
             let disk = disk().filter(|_| !storage.deterministic);
             let counted = storage.count(&reader, &all_rows, disk, open);
             if let (Err(SessionError::Quota(why)), false) = (&counted, storage.deterministic) {
-                let (from, until) =
-                    (storage.largest.load(Ordering::Relaxed), Instant::now() + REST * began.elapsed());
+                let from = storage.largest.load(Ordering::Relaxed);
+                let until = Instant::now() + REST * began.elapsed();
                 *refused = Some(Refused { from, until, why: why.clone() });
             }
             counted
@@ -180,7 +181,8 @@ impl Storage {
             && stored > assured / 2
             && largest_share((disk / PARTS_FOR_ALL).saturating_sub(all.saturating_sub(rows))) < most
         {
-            let (room, enough) = (disk / PARTS_FOR_ALL, disk / PARTS_FOR_ALL + most);
+            let room = disk / PARTS_FOR_ALL;
+            let enough = disk / PARTS_FOR_ALL + most;
             let share =
                 |all: u64| largest_share(room.saturating_sub(all.saturating_sub(rows))).clamp(assured, most);
             known = Some(match share(all_rows.estimate(reader, enough)) {

@@ -64,7 +64,8 @@ impl Instance {
 
     /// Whether it may run another attempt. A WASI 0.3 guest can have left tasks behind, which must not run in the next job's turn.
     pub(super) fn is_reusable(&self) -> bool {
-        let (data, gate) = (self.slot.store.data(), self.slot.store.data().session.gate());
+        let data = self.slot.store.data();
+        let gate = self.slot.store.data().session.gate();
         self.uses < data.session.grant().policy().http().reuse.max
             && data.outputs.bodies.is_empty()
             && gate.progress().is_none()
@@ -82,7 +83,8 @@ impl Instance {
         let store = &mut self.slot.store;
         begin_call(store)?;
         store.data().errors.take_said();
-        let (meter, on_job) = (store.data().cpu.clone(), self.on_job);
+        let meter = store.data().cpu.clone();
+        let on_job = self.on_job;
         let job = Job {
             queue: attempt.name.queue.queue.to_string(),
             id: attempt.id.to_string(),
@@ -149,7 +151,8 @@ async fn call_within(
     if is_limit {
         store.set_fuel(fuel)?;
     }
-    let (deadline, mut running) = (world.elapsed() + timeout, pin!(call(store, on_job, job)));
+    let deadline = world.elapsed() + timeout;
+    let mut running = pin!(call(store, on_job, job));
     poll_fn(|cx| match running.as_mut().poll(cx) {
         Poll::Ready(Err(error)) if is_limit && error.downcast_ref() == Some(&wasmtime::Trap::OutOfFuel) => {
             Poll::Ready(Err(late()))

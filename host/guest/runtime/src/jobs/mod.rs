@@ -55,7 +55,8 @@ impl JobRunner {
     /// After `done` and `later` it returns when the last turn is visible, which may be before it is durable. Dropping the
     /// future stops the guest and rolls its open turn back. A batch that is already at the committer is still applied.
     pub async fn run(&self, attempt: &Attempt) -> Outcome {
-        let (grant, name) = (self.module.grant(), &*attempt.name.queue.queue);
+        let grant = self.module.grant();
+        let name = &*attempt.name.queue.queue;
         let Some(queue) = grant.policy().queue(name) else { return Outcome::Interrupted };
         let cause = attempt.trace.map(|it| SpanRef { trace: TraceId(it.trace_id), id: it.span_id });
         let mut span = Span::job(grant.name(), name, cause);
@@ -74,14 +75,16 @@ impl JobRunner {
             Ok(outcome) => return outcome,
             Err(failure) => failure,
         };
-        let (is_final, error) = (matches!(failure, Failure::Final(_)), storable(&failure.to_string()));
+        let is_final = matches!(failure, Failure::Final(_));
+        let error = storable(&failure.to_string());
         span.fail(if is_final { "fail" } else { "retry" });
         if grant.may_log(&[&error]) {
             let what = match is_final || attempt.number >= queue.attempts {
                 true => "a job failed and will not run again; see `numax jobs`",
                 false => "an attempt of a job failed; the job will run again",
             };
-            let (module, id) = (grant.name(), attempt.id);
+            let module = grant.name();
+            let id = attempt.id;
             span.scope()
                 .run(|| tracing::warn!(module, queue = name, %id, attempt = attempt.number, error, "{what}"));
         }
@@ -133,12 +136,14 @@ pub async fn end_attempt(session: &mut Session, attempt: &Attempt, returned: Ret
 /// A guest's text in one line of at most [`MAX_ERROR`] bytes. It keeps both ends, because Python puts its message last.
 fn storable(error: &str) -> String {
     const GAP: &str = " … ";
-    let (error, half) = (error.trim(), (MAX_ERROR - GAP.len()) / 2);
+    let error = error.trim();
+    let half = (MAX_ERROR - GAP.len()) / 2;
     let short = match error.len() {
         0 => "the handler gave no reason".to_owned(),
         1..=MAX_ERROR => error.to_owned(),
         length => {
-            let (start, end) = (error.floor_char_boundary(half), error.ceil_char_boundary(length - half));
+            let start = error.floor_char_boundary(half);
+            let end = error.ceil_char_boundary(length - half);
             [&error[..start], GAP, &error[end..]].concat()
         }
     };

@@ -34,7 +34,8 @@ async fn list<T>(
     read: impl Fn(&mut Draft, &Key, &Range, usize) -> Result<Page<T>, DraftError>,
     encode: fn(&mut Listing, T) -> Answer<()>,
 ) -> Answer {
-    let (mut listing, mut rest) = (Listing::new(out, &c.data.session)?, Range::default());
+    let mut listing = Listing::new(out, &c.data.session)?;
+    let mut rest = Range::default();
     let key = c.data.session.readable(kind, c.memory.key(key)?)?;
     loop {
         let page = c.data.session.step(|d| read(d, &key, &rest, STEP)).await?;
@@ -69,7 +70,8 @@ pub(super) async fn crdt_pncounter_value(mut c: Call<'_>, key: Span, out: Span) 
 }
 
 pub(super) async fn crdt_lww_set(c: Call<'_>, key: Span, value: Span) -> Answer {
-    let (key, value) = (c.memory.key(key)?, c.memory.value(value)?);
+    let key = c.memory.key(key)?;
+    let value = c.memory.value(value)?;
     write(c.data, Register, key, value.len(), |d, key| d.register_set(key, value.clone())).await
 }
 
@@ -80,25 +82,29 @@ pub(super) async fn crdt_lww_get(mut c: Call<'_>, key: Span, out: Span) -> Answe
 }
 
 pub(super) async fn crdt_lww_map_set(c: Call<'_>, key: Span, field: Span, value: Span) -> Answer {
-    let (key, field) = (c.memory.key(key)?, c.memory.text("field", field, MAX_FIELD)?.as_bytes());
+    let key = c.memory.key(key)?;
+    let field = c.memory.text("field", field, MAX_FIELD)?.as_bytes();
     let value = c.memory.value(value)?;
     write(c.data, Map, key, field.len() + value.len(), |d, key| d.map_set(key, field, value.clone())).await
 }
 
 pub(super) async fn crdt_lww_map_remove(c: Call<'_>, key: Span, field: Span) -> Answer {
-    let (key, field) = (c.memory.key(key)?, c.memory.text("field", field, MAX_FIELD)?.as_bytes());
+    let key = c.memory.key(key)?;
+    let field = c.memory.text("field", field, MAX_FIELD)?.as_bytes();
     write(c.data, Map, key, field.len(), |d, key| d.map_remove(key, field)).await
 }
 
 pub(super) async fn crdt_lww_map_get(mut c: Call<'_>, key: Span, field: Span, out: Span) -> Answer {
     out.check_capacity()?;
-    let (key, field) = (c.memory.key(key)?, c.memory.text("field", field, MAX_FIELD)?.as_bytes());
+    let key = c.memory.key(key)?;
+    let field = c.memory.text("field", field, MAX_FIELD)?.as_bytes();
     let value = c.data.session.read(Map, key, |d, key| d.map_get(key, field)).await?;
     c.memory.write(out, &value.ok_or(Failure::NotFound)?)
 }
 
 pub(super) async fn crdt_lww_map_contains(c: Call<'_>, key: Span, field: Span) -> Answer {
-    let (key, field) = (c.memory.key(key)?, c.memory.text("field", field, MAX_FIELD)?.as_bytes());
+    let key = c.memory.key(key)?;
+    let field = c.memory.text("field", field, MAX_FIELD)?.as_bytes();
     Ok(c.data.session.read(Map, key, |d, key| d.map_contains(key, field)).await?.into())
 }
 
@@ -112,17 +118,20 @@ pub(super) async fn crdt_lww_map_entries(c: Call<'_>, key: Span, out: Span) -> A
 }
 
 pub(super) async fn crdt_orset_add(c: Call<'_>, key: Span, element: Span) -> Answer {
-    let (key, element) = (c.memory.key(key)?, c.memory.text("element", element, MAX_FIELD)?.as_bytes());
+    let key = c.memory.key(key)?;
+    let element = c.memory.text("element", element, MAX_FIELD)?.as_bytes();
     write(c.data, Set, key, element.len(), |d, key| d.set_add(key, Bytes::copy_from_slice(element))).await
 }
 
 pub(super) async fn crdt_orset_remove(c: Call<'_>, key: Span, element: Span) -> Answer {
-    let (key, element) = (c.memory.key(key)?, c.memory.text("element", element, MAX_FIELD)?.as_bytes());
+    let key = c.memory.key(key)?;
+    let element = c.memory.text("element", element, MAX_FIELD)?.as_bytes();
     write(c.data, Set, key, element.len(), |d, key| d.set_remove(key, element)).await
 }
 
 pub(super) async fn crdt_orset_contains(c: Call<'_>, key: Span, element: Span) -> Answer {
-    let (key, element) = (c.memory.key(key)?, c.memory.text("element", element, MAX_FIELD)?.as_bytes());
+    let key = c.memory.key(key)?;
+    let element = c.memory.text("element", element, MAX_FIELD)?.as_bytes();
     Ok(c.data.session.read(Set, key, |d, key| d.set_contains(key, element)).await?.into())
 }
 

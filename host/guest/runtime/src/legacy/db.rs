@@ -18,7 +18,8 @@ async fn read(c: &mut Call<'_>, key: Span) -> Answer<Option<Bytes>> {
 }
 
 async fn write(c: Call<'_>, key: Span, value: Option<Bytes>) -> Answer {
-    let (key, session) = (c.memory.raw_key(key)?, &mut c.data.session);
+    let key = c.memory.raw_key(key)?;
+    let session = &mut c.data.session;
     session.authorise(Write(Local), key, Cost::Write(key.len() + value.as_ref().map_or(0, Bytes::len)))?;
     let written = with_room(session).await?.step(|d| match &value {
         Some(value) => d.kv_set(key, value.clone()),
@@ -93,7 +94,8 @@ impl Scan {
     }
 
     async fn run(mut self, mut c: Call<'_>, out: Span) -> Answer {
-        let (mut listing, mut rest) = (Listing::new(out, &c.data.session)?, self.range(&c)?);
+        let mut listing = Listing::new(out, &c.data.session)?;
+        let mut rest = self.range(&c)?;
         let grant = c.data.session.grant().clone();
         let access = grant.policy().access(Local);
         while let Some(stretch) = stretch(&access.read, &rest) {

@@ -19,7 +19,8 @@ use wasmtime_wasi::p2::bindings::random::insecure::Host as _;
 
 /// The map of a list's ids. Its name has only the beginning of the list's key, which may have the greatest length already, and a hash.
 fn ids_of(list: &Key) -> Answer<Key> {
-    let (start, hash) = (list_ids(&String::from_utf8_lossy(list.as_bytes())), blake3::hash(list.as_bytes()));
+    let start = list_ids(&String::from_utf8_lossy(list.as_bytes()));
+    let hash = blake3::hash(list.as_bytes());
     let key = Key::new(format!("{start}\0{:.32}", hash.to_hex().as_str()));
     Ok(key.map_err(|error| SessionError::Invalid(error.to_string()))?)
 }
@@ -54,7 +55,8 @@ pub(super) async fn crdt_rga_insert(
     has_room?;
 
     let key = c.data.session.writable(List, key, value.len() + Hyphenated::LENGTH)?;
-    let (ids, id) = (ids_of(&key)?, new_id(c.data).map_err(Failure::Fatal)?);
+    let ids = ids_of(&key)?;
+    let id = new_id(c.data).map_err(Failure::Fatal)?;
     let session = with_room(&mut c.data.session).await?;
     let place = match parent {
         Some(parent) => position(session, &ids, parent).await?.map_or(Place::First, Place::Behind),
@@ -72,7 +74,8 @@ pub(super) async fn crdt_rga_insert(
 }
 
 pub(super) async fn crdt_rga_delete(c: Call<'_>, key: Span, id: Span) -> Answer {
-    let (key, id) = (c.memory.key(key)?, c.memory.text("id", id, MAX_FIELD)?);
+    let key = c.memory.key(key)?;
+    let id = c.memory.text("id", id, MAX_FIELD)?;
     let key = c.data.session.writable(List, key, id.len())?;
     let session = with_room(&mut c.data.session).await?;
     if let Some(element) = position(session, &ids_of(&key)?, id).await? {
@@ -82,7 +85,8 @@ pub(super) async fn crdt_rga_delete(c: Call<'_>, key: Span, id: Span) -> Answer 
 }
 
 pub(super) async fn crdt_rga_values(mut c: Call<'_>, key: Span, out: Span) -> Answer {
-    let (mut listing, mut after) = (Listing::new(out, &c.data.session)?, None);
+    let mut listing = Listing::new(out, &c.data.session)?;
+    let mut after = None;
     let key = c.data.session.readable(List, c.memory.key(key)?)?;
     loop {
         let page = c.data.session.step(|d| d.list_entries(&key, after.as_ref(), None, false, STEP)).await?;

@@ -124,7 +124,8 @@ pub(super) async fn event_emit(c: Call<'_>, name: Span, payload: Span) -> Answer
     if name.is_empty() || !name.bytes().all(|b| b.is_ascii_alphanumeric() || b"_.:-".contains(&b)) {
         return Err(invalid("the name of an event consists of letters, digits and _ . : -"));
     }
-    let (payload, grant) = (c.memory.bytes("payload", payload, MAX_PAYLOAD)?, c.data.session.grant());
+    let payload = c.memory.bytes("payload", payload, MAX_PAYLOAD)?;
+    let grant = c.data.session.grant();
     if grant.policy().allows(Capability::Publish, name) {
         messaging::Host::publish(with_room(&mut c.data.session).await?, name.to_owned(), payload.to_vec())
             .await?;

@@ -13,7 +13,8 @@ use wasmtime_wasi::filesystem::Descriptor;
 macro_rules! file_call {
     ($data:ident, $held:expr, $method:ident($($arg:ident),*)) => {{
         use wasmtime_wasi::filesystem::{WasiFilesystemCtx, WasiFilesystemCtxView};
-        let (held, mut table) = ($held, wasmtime::component::ResourceTable::new());
+        let held = $held;
+        let mut table = wasmtime::component::ResourceTable::new();
         $(let $arg = $crate::linker::file_call::pass($arg, &$data.table, &mut table)?;)*
         let call = async move {
             let mut view = WasiFilesystemCtxView { ctx: &mut WasiFilesystemCtx::default(), table: &mut table };
@@ -69,7 +70,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_dropped_call_keeps_its_permit_until_it_ends() {
-        let (permits, (end, ended)) = (Arc::new(Semaphore::new(1)), oneshot::channel());
+        let permits = Arc::new(Semaphore::new(1));
+        let (end, ended) = oneshot::channel();
         let permit = permits.clone().acquire_owned().await;
         drop(ToItsEnd(Some(Box::pin(async { (ended.await, permit) }))));
         tokio::task::yield_now().await;

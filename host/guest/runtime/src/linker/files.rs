@@ -97,7 +97,8 @@ fn stream<S: 'static>(
     fd: Fd,
     open: impl FnOnce(&mut Data, Fd) -> FsResult<Resource<S>>,
 ) -> FsResult<Resource<S>> {
-    let (room, file) = (room(data, 0)?, data.outputs.files.get(&fd.rep()).cloned());
+    let room = room(data, 0)?;
+    let file = data.outputs.files.get(&fd.rep()).cloned();
     let stream = open(data, fd)?;
     data.outputs.files.extend(file.map(|file| (stream.rep(), file)));
     data.outputs.direct.insert(stream.rep(), Direct::File);

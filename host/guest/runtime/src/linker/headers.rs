@@ -148,14 +148,16 @@ macro_rules! limit_fields {
             $types,
             "[method]fields.set",
             |d, fields: Fields, name: String, values: Vec<Vec<u8>>| {
-                let (handle, values) = (fields.rep(), values.into_iter().map(trim).collect());
+                let handle = fields.rep();
+                let values = values.into_iter().map(trim).collect();
                 let done =
                     if is_ignored(&name) { Ok(()) } else { $host::set(&mut d.http(), fields, name, values) };
                 changed(d, handle, done, $refusal)
             }
         );
         wrap_sync!($l, $types, "[method]fields.append", |d, fields: Fields, name: String, value: Vec<u8>| {
-            let (handle, value) = (fields.rep(), trim(value));
+            let handle = fields.rep();
+            let value = trim(value);
             let done =
                 if is_ignored(&name) { Ok(()) } else { $host::append(&mut d.http(), fields, name, value) };
             changed(d, handle, done, $refusal)

@@ -52,7 +52,8 @@ pub(crate) fn begin(data: &mut Data, name: &str) -> SocketResult<Resource<Lookup
         }
         _ => return Err(ErrorCode::InvalidArgument.into()),
     };
-    let (network, filter) = (data.hooks.network.clone(), data.sockets.filter.clone());
+    let network = data.hooks.network.clone();
+    let filter = data.sockets.filter.clone();
     if network.grant.authorise(Capability::Resolve, &name, Cost::Free).is_err() || !network.exists() {
         return Err(ErrorCode::AccessDenied.into());
     }

@@ -76,7 +76,9 @@ impl Removal {
         at: Option<At<'_>>,
     ) -> wasmtime::Result<(Removal, H)> {
         let Some((fd, path)) = at else { return Ok((Removal(None), held)) };
-        let (fd, links, path) = (Fd::new_borrow(fd.rep()), PathFlags::empty(), path.to_owned());
+        let fd = Fd::new_borrow(fd.rep());
+        let links = PathFlags::empty();
+        let path = path.to_owned();
         let (there, _, held) = file_call!(data, held, stat_at(fd, links, path));
         let folder = there.ok().filter(|there| there.type_ == DescriptorType::Directory);
         Ok((Removal(folder.map(|folder| (data.disk.files.clone(), folder.size))), held))
@@ -101,8 +103,11 @@ async fn open<H: Send + 'static>(
     path: &Path,
 ) -> FsResult<(Result<Arc<File>, ErrorCode>, H)> {
     // With the dot nothing but a folder is opened, and no pipe that would hold the thread.
-    let (fd, path) = (Fd::new_borrow(fd.rep()), path.join(".").to_string_lossy().into_owned());
-    let (links, kind, mode) = (PathFlags::empty(), OpenFlags::DIRECTORY, DescriptorFlags::READ);
+    let fd = Fd::new_borrow(fd.rep());
+    let path = path.join(".").to_string_lossy().into_owned();
+    let links = PathFlags::empty();
+    let kind = OpenFlags::DIRECTORY;
+    let mode = DescriptorFlags::READ;
     let (opened, mut table, held) = file_call!(data, held, open_at(fd, links, path, kind, mode));
     let folder = match opened.map(|fd| table.delete(fd)) {
         Ok(Ok(Descriptor::Dir(folder))) => Ok(folder.dir),

@@ -62,7 +62,8 @@ fn bodies(l: &mut Wraps<'_>) -> Result<()> {
             && let head = d.table.get_mut(&response)?
             && let Some(body) = head.body.take()
         {
-            let (length, is_bodiless) = (announced(&head.headers), d.outputs.is_head || head.status == 304);
+            let length = announced(&head.headers);
+            let is_bodiless = d.outputs.is_head || head.status == 304;
             let body = gated(d, handle.rep(), length, body, true)?;
             if is_bodiless {
                 d.outputs.bodiless.insert(handle.rep());
@@ -88,7 +89,8 @@ fn bodies(l: &mut Wraps<'_>) -> Result<()> {
         if let Ok(stream) = &made {
             let tags =
                 d.outputs.bodies.get(&body.rep()).ok_or_else(|| format_err!("a body without a gate"))?;
-            let (tags, gate) = (tags.clone(), d.session.gate().clone());
+            let tags = tags.clone();
+            let gate = d.session.gate().clone();
             if tags.is_response() {
                 d.outputs.responses.insert(stream.rep());
             }

@@ -119,7 +119,8 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
                 return Ok((Err(ErrorCode::InsufficientSpace),));
             }
             // A pipe or a device would hold a thread that rows are read on, for as long as it likes.
-            let (folder, name) = (Resource::new_borrow(fd.rep()), path.clone());
+            let folder = Resource::new_borrow(fd.rep());
+            let name = path.clone();
             let (there, _, permit) = file_call!(d, permit, stat_at(folder, flags, name));
             if there.is_ok_and(|there| !matches!(there.type_, RegularFile | Directory | SymbolicLink)) {
                 return Ok((Err(ErrorCode::NotPermitted),));

@@ -65,7 +65,8 @@ fn the_table_has_every_function_of_the_wit_files_and_no_other() {
 
 /// The rows of `wit/table.md`: interface, functions, grant, and whether they are commit points.
 fn rows_in_words() -> Vec<(String, String, String, bool)> {
-    let (mut rows, mut interfaces) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut interfaces = Vec::new();
     let names =
         |cell: &str| -> Vec<String> { cell.split('`').skip(1).step_by(2).map(str::to_owned).collect() };
     for line in

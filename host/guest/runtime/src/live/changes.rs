@@ -74,7 +74,8 @@ impl Changes {
     ) -> Subscription {
         let mut index = self.0.lock();
         index.last_id += 1;
-        let (id, subscriber) = (index.last_id, Subscriber { kind, is_prefix, callback: Box::new(callback) });
+        let id = index.last_id;
+        let subscriber = Subscriber { kind, is_prefix, callback: Box::new(callback) };
         index
             .subscribers
             .entry(start.len())

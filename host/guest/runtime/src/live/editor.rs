@@ -52,7 +52,8 @@ impl Editor {
     /// A hocuspocus provider gets both after its own sync request.
     pub(crate) async fn join(hub: &Hub, access: Edit, client: &mut Transport) -> Result<Editor, Close> {
         let room = hub.room(&access.key).await?;
-        let (updates, cursors) = (room.updates.reader(), Cursors::new(room.clone()));
+        let updates = room.updates.reader();
+        let cursors = Cursors::new(room.clone());
         let mut editor = Editor {
             access,
             room,
@@ -277,7 +278,8 @@ fn opens_hocuspocus(message: Bytes) -> bool {
 
 /// Commits an update. One that exceeds a batch takes several turns, and becomes visible with the last.
 async fn commit(mut session: Session, key: &Key, update: Bytes) -> Result<WriterId, SessionError> {
-    let (bytes, name) = (update.len(), key.as_str().unwrap_or_default());
+    let bytes = update.len();
+    let name = key.as_str().unwrap_or_default();
     let upload = match bytes > numax_yjs::PIECE {
         true => {
             session

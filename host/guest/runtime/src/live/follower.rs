@@ -34,7 +34,8 @@ enum Phase {
 impl Follower {
     /// Resumes after the event `last_id` if the feed still has all later events.
     pub(crate) async fn new(hub: &Arc<Hub>, plan: &Plan, last_id: Option<&str>) -> Result<Follower, Close> {
-        let (feed, topics) = (hub.feed(&plan.follow).await?, hub.topics(&plan.topics));
+        let feed = hub.feed(&plan.follow).await?;
+        let topics = hub.topics(&plan.topics);
         let mut changes = feed.events.reader();
         let phase = match last_id.and_then(|id| feed.position(id)) {
             Some(position) if changes.seek(position) => Phase::Ready,

@@ -62,7 +62,8 @@ struct Recipients {
 impl Hub {
     pub(crate) fn new(runtime: &Runtime, grant: &Arc<ModuleGrant>) -> Hub {
         let context = Arc::new(Context::new(runtime.clone(), grant.clone()));
-        let (recipients, inbox) = (Arc::<Recipients>::default(), runtime.backend().bus().inbox());
+        let recipients = Arc::<Recipients>::default();
+        let inbox = runtime.backend().bus().inbox();
         let message_task = numax_tasks::spawn(recipients.clone().deliver(inbox.clone(), context.clone()));
         Hub {
             context,
@@ -119,7 +120,8 @@ impl Hub {
             Feed::new(&self.changes, selection)
         });
         if is_new {
-            let (hub, feed) = (self.clone(), feed.clone());
+            let hub = self.clone();
+            let feed = feed.clone();
             self.thread.spawn(async move {
                 feed.run(&hub.context).await;
                 drop(memory);
@@ -142,7 +144,8 @@ impl Hub {
     pub(super) async fn room(&self, key: &Key) -> Result<Arc<Room>, SessionError> {
         self.start_changes().await?;
         self.inbox.accept_host_topics();
-        let (topic, mut is_new) = (room::topic(key), false);
+        let topic = room::topic(key);
+        let mut is_new = false;
         let room = self.recipients.rooms.get(topic.clone(), || {
             is_new = true;
             Room::new(self.context.clone(), &self.changes, key)
@@ -174,7 +177,8 @@ impl Recipients {
                 let channels =
                     self.listeners.select(|topics| topics.iter().any(|it| it.matches(&message.topic)));
                 if !channels.is_empty() {
-                    let (payload, node) = (text(&message.payload), message.node.to_string());
+                    let payload = text(&message.payload);
+                    let node = message.node.to_string();
                     let event = json!({ "topic": message.topic, "payload": payload, "node": node });
                     let event = context.counted(event.to_string()).ok();
                     channels.iter().for_each(|channel| channel.push(event.clone(), None));

@@ -56,7 +56,8 @@ impl LiveQuery {
 }
 
 async fn follow(context: &Context, statement: &Arc<Statement>, latest: &watch::Sender<Latest>) {
-    let (mut reloads, mut was_reloaded) = (context.reloads.subscribe(), false);
+    let mut reloads = context.reloads.subscribe();
+    let mut was_reloaded = false;
     loop {
         was_reloaded |= reloads.has_changed().unwrap_or(false);
         reloads.mark_unchanged();

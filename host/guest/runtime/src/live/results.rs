@@ -30,7 +30,8 @@ impl Results {
     pub(super) fn new(hub: &Hub, plan: &Plan) -> Result<Results, Close> {
         let mut followed = Vec::with_capacity(plan.queries.len());
         for statement in &plan.queries {
-            let (_memory, query) = (hub.reserve(QUERY_BYTES + statement.bytes())?, hub.query(statement));
+            let _memory = hub.reserve(QUERY_BYTES + statement.bytes())?;
+            let query = hub.query(statement);
             followed.push(Followed { latest: query.subscribe(), sent: None, _query: query, _memory });
         }
         Ok(Results(followed))

@@ -53,7 +53,8 @@ mod tests {
 
     /// The waits of keystrokes at these milliseconds, each from another client.
     fn waits(times: impl IntoIterator<Item = u64>) -> Vec<u128> {
-        let (rhythm, start) = (Rhythm::default(), Instant::now());
+        let rhythm = Rhythm::default();
+        let start = Instant::now();
         let times = times.into_iter().map(|ms| start + Duration::from_millis(ms));
         times.map(|now| rhythm.delay(now, None).map_or(0, |end| (end - now).as_millis())).collect()
     }
@@ -67,7 +68,8 @@ mod tests {
 
     #[test]
     fn edits_in_quick_succession_neither_wait_nor_count() {
-        let (rhythm, start) = (Rhythm::default(), Instant::now());
+        let rhythm = Rhythm::default();
+        let start = Instant::now();
         for _ in 0..100 {
             rhythm.delay(start, Some(start));
         }

@@ -51,7 +51,8 @@ fn update(notice: &Notice<'_>) -> Option<Bytes> {
 impl Room {
     pub(super) fn new(context: Arc<Context>, changes: &Changes, key: &Key) -> Room {
         let updates = Arc::<Channel>::default();
-        let (channel, memory) = (updates.clone(), context.clone());
+        let channel = updates.clone();
+        let memory = context.clone();
         let subscription = changes.subscribe(Some(Kind::Doc), key.as_bytes(), false, move |notice| {
             let event = notice.and_then(update).and_then(|update| memory.counted(update).ok());
             channel.push(event, notice.and_then(|notice| notice.applied.writer));
@@ -59,7 +60,9 @@ impl Room {
         let wait = if context.runtime.backend().bus().is_clustered() { QUERY_TIME } else { Duration::ZERO };
         let memory = context.clone();
         let presence = Presence::new(Box::new(move |it| memory.counted_cursor(it)), Instant::now() + wait);
-        let (key, presence, (cursor_changes, wake)) = (key.clone(), presence.into(), Default::default());
+        let key = key.clone();
+        let presence = presence.into();
+        let (cursor_changes, wake) = Default::default();
         Room { context, key, updates, presence, cursor_changes, wake, _subscription: subscription }
     }
 
@@ -73,7 +76,8 @@ impl Room {
         let mut presence = self.presence();
         let before = presence.revision();
         let result = change(&mut presence);
-        let (has_changed, is_busy) = (presence.revision() != before, presence.is_busy());
+        let has_changed = presence.revision() != before;
+        let is_busy = presence.is_busy();
         drop(presence);
         if has_changed {
             self.cursor_changes.send_replace(());
@@ -87,14 +91,16 @@ impl Room {
     /// Logs that an awareness state was dropped, at most once in 10 s for the module.
     pub(super) fn log_dropped(&self, reason: &Dropped) {
         if let Some(count) = self.context.dropped_cursors.due(Instant::now()) {
-            let (grant, document) = (self.context.grant.load(), self.key.as_str().unwrap_or_default());
+            let grant = self.context.grant.load();
+            let document = self.key.as_str().unwrap_or_default();
             tracing::warn!(module = grant.name(), document, count, %reason, "dropped an awareness state");
         }
     }
 
     /// Handles a message on the room's topic.
     pub(super) fn receive(&self, message: &Message) {
-        let (sender, payload) = ((message.node, message.module), message.payload.clone());
+        let sender = (message.node, message.module);
+        let payload = message.payload.clone();
         if let Err(reason) = self.update(|presence| presence.receive(sender, payload, Instant::now())) {
             self.log_dropped(&reason);
         }
@@ -130,9 +136,11 @@ impl Room {
     }
 
     async fn publish(&self, topic: &str, payload: Bytes) {
-        let (backend, grant) = (self.context.runtime.backend(), self.context.grant.load_full());
+        let backend = self.context.runtime.backend();
+        let grant = self.context.grant.load_full();
         let Ok(node) = backend.node_id().await else { return };
-        let (bus, message) = (backend.bus(), Message::new(node, grant.name(), topic.to_owned(), payload));
+        let bus = backend.bus();
+        let message = Message::new(node, grant.name(), topic.to_owned(), payload);
         if bus.is_clustered() {
             grant.pace_message(message.cost(), || bus.holds_back(message.module)).await;
         }

@@ -207,8 +207,8 @@ impl Transport {
                 Protocol::WebSocket(mut socket) => socket.close(code, &reason).await,
                 Protocol::Hocuspocus { .. } => Ok(()),
                 Protocol::EventStream(mut stream) => {
-                    let (retry, event) =
-                        (rand::random_range(RETRY_MS), json!({ "closed": code, "reason": reason }));
+                    let retry = rand::random_range(RETRY_MS);
+                    let event = json!({ "closed": code, "reason": reason });
                     stream.write_all(format!("retry: {retry}\ndata: {event}\n\n").as_bytes()).await?;
                     stream.shutdown().await
                 }

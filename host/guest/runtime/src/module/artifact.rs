@@ -188,7 +188,8 @@ impl Artifact {
     /// # Errors
     /// Why it cannot.
     pub fn check(&self) -> Result<(), LoadError> {
-        let (module, imports) = (self.options.name.clone(), self.imports());
+        let module = self.options.name.clone();
+        let imports = self.imports();
         if self.is_legacy() {
             return self.check_legacy(&imports).map_err(|detail| LoadError::CoreModule { module, detail });
         }

@@ -113,7 +113,8 @@ impl Exports {
     ) -> Result<Exports, String> {
         let names = &surface.exports;
         let has = |handler: Handler| handler.among(names);
-        let (watcher, job) = (has(Handler::Watcher), has(Handler::Job));
+        let watcher = has(Handler::Watcher);
+        let job = has(Handler::Job);
         Ok(Exports {
             watcher: optional(watcher, || {
                 WatcherIndices::new(pre.component(), watcher.map_or("", String::as_str))

@@ -94,7 +94,8 @@ fn compatible<'a>(versions: &'a [Interface], name: &str) -> Option<&'a Interface
 }
 
 fn status(name: &str, functions: &[&str], policy: &Policy) -> ImportStatus {
-    let (wanted, versions) = (Named::parse(name), versions(name));
+    let wanted = Named::parse(name);
+    let versions = versions(name);
     let Some(newest) = versions.last() else {
         let known: Vec<_> = import_table::interfaces().map(|interface| interface.name).collect();
         return ImportStatus::Unknown { meant: suggest(wanted.interface, &known) };

@@ -14,9 +14,13 @@ pub(crate) const MAX_WAITING_CHANGES: usize = 10_000;
 impl Module {
     /// How it stands with each quota.
     pub fn quotas(&self) -> [QuotaUse; Quota::ALL.len()] {
-        let (grant, engine) = (self.grant(), self.engine());
-        let (account, gauges, policy) = (grant.account(), grant.gauges(), grant.policy().quotas());
-        let (usage, pools) = (account.usage(), engine.new_pools());
+        let grant = self.grant();
+        let engine = self.engine();
+        let account = grant.account();
+        let gauges = grant.gauges();
+        let policy = grant.policy().quotas();
+        let usage = account.usage();
+        let pools = engine.new_pools();
         let count = |gauge: &AtomicU64| Some(gauge.load(Ordering::Relaxed));
         let mib = |bytes: u64| Some(bytes.div_ceil(1 << 20));
         let ms = |time: Duration| u64::try_from(time.as_micros().div_ceil(1000)).ok();

@@ -16,7 +16,8 @@ const NAMES: [&str; 8] = [
 pub(super) fn uses_headers(component: &[u8]) -> bool {
     // `pin-` also finds the capitalized spelling that is usual in Go.
     memchr::memmem::find_iter(component, b"pin-").any(|at| {
-        let (before, after) = (&component[..at], &component[at + 4..]);
+        let before = &component[..at];
+        let after = &component[at + 4..];
         let follows =
             |name: &&str| after.get(..name.len()).is_some_and(|it| it.eq_ignore_ascii_case(name.as_bytes()));
         matches!(before, [.., b's' | b'S']) && NAMES.iter().any(follows)

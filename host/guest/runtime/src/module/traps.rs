@@ -23,7 +23,8 @@ pub(super) fn linker(
     imports: &[ImportReport],
 ) -> Result<Linker<Data>> {
     let mut linker = linker.clone();
-    let (engine, ty) = (component.engine(), component.component_type());
+    let engine = component.engine();
+    let ty = component.component_type();
     let mut walk = Walk { engine, resources: Vec::new() };
     // In the component's order, in which a resource is declared before other interfaces use it.
     for (name, import) in ty.imports(engine) {
@@ -91,7 +92,8 @@ impl Walk<'_> {
             ComponentItem::ComponentFunc(function) => define_function(parent, name, path, &function),
             ComponentItem::Resource(resource) if self.is_new(resource) => define_resource(parent, name),
             ComponentItem::ComponentInstance(interface) => {
-                let (mut instance, engine) = (parent.instance(name)?, self.engine);
+                let mut instance = parent.instance(name)?;
+                let engine = self.engine;
                 interface.exports(engine).try_for_each(|(name, export)| {
                     self.trap_all(&mut instance, name, &format!("{}#{name}", shortened(path)), export.ty)
                 })

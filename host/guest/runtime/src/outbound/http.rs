@@ -50,9 +50,11 @@ pub(crate) fn send(
     options: RequestOptions,
 ) -> impl Future<Output = Result<Exchange, Error>> + Send {
     gate.count_request();
-    let (settled, is_concurrent) = (gate.settled(), gate.progress().is_some());
+    let settled = gate.settled();
+    let is_concurrent = gate.progress().is_some();
     if is_concurrent && !request.body().is_end_stream() {
-        let (length, source) = (content_length(request.headers()), watch::Sender::new(Source::Ahead));
+        let length = content_length(request.headers());
+        let source = watch::Sender::new(Source::Ahead);
         request = request.map(|body| SettledBody::new(body, gate.clone(), false, source).gated(length, None));
     }
     // At once, so that requests which wait are counted too, and refused ones hold no head.
@@ -130,7 +132,8 @@ fn target(uri: &Uri) -> Result<Uri, Error> {
 /// Cancelled when a server has sent more of those than any honest one. They never reach the guest, and are in no quota.
 fn too_many_interim_answers<B>(request: &mut Request<B>) -> CancellationToken {
     const MOST: usize = 100;
-    let (token, count) = (CancellationToken::new(), AtomicUsize::new(0));
+    let token = CancellationToken::new();
+    let count = AtomicUsize::new(0);
     let too_many = token.clone();
     hyper::ext::on_informational(request, move |_| {
         if count.fetch_add(1, Ordering::Relaxed) == MOST {

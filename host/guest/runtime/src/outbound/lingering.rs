@@ -23,7 +23,9 @@ impl Lingering {
 
 impl Drop for Lingering {
     fn drop(&mut self) {
-        let (permit, local, remote) = (self.permit.take(), self.local, self.remote);
+        let permit = self.permit.take();
+        let local = self.local;
+        let remote = self.remote;
         // The end of the stream counts as one byte, and holds no memory.
         let holds_bytes = move || undelivered_between(local, remote) > Some(1);
         let Some(runtime) = Handle::try_current().ok().filter(|_| holds_bytes()) else { return };

@@ -62,7 +62,8 @@ impl Resolver {
     }
 
     fn learn(&self, name: String, addresses: Vec<IpAddr>) {
-        let (mut answers, at) = (self.answers.lock(), Instant::now());
+        let mut answers = self.answers.lock();
+        let at = Instant::now();
         let fresh = answers.partition_point(|it| at < it.at + KEPT);
         answers.truncate(fresh.min(MAX_ANSWERS - 1));
         answers.push_front(Answer { at, name, addresses });
@@ -72,7 +73,8 @@ impl Resolver {
 impl Network {
     /// The addresses of a name that was authorised. None if that fails.
     pub(crate) async fn resolve(&self, name: String) -> Vec<IpAddr> {
-        let (resolver, backend) = (self.resolver.clone(), self.uplink.backend.clone());
+        let resolver = self.resolver.clone();
+        let backend = self.uplink.backend.clone();
         let turn = match resolver.turn(&name, &self.grant.blocking().lookups).await {
             ControlFlow::Continue(turn) => turn,
             ControlFlow::Break(known) => return known,
@@ -99,8 +101,9 @@ mod tests {
 
     #[test]
     fn concurrent_lookups_of_a_name_share_one_query() {
-        let (resolver, turns, cx) =
-            (Resolver::default(), Permits::new(1), &mut Context::from_waker(Waker::noop()));
+        let resolver = Resolver::default();
+        let turns = Permits::new(1);
+        let cx = &mut Context::from_waker(Waker::noop());
         let mut calls = Vec::from(
             ["api", "a", "api", "b", "a"].map(|name| (name, Box::pin(resolver.turn(name, &turns)))),
         );

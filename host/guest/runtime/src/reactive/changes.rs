@@ -145,7 +145,8 @@ impl Watches {
             (change.removed || !has_missed) && listeners.iter().any(|it| it.wants(change, applied.writer))
         };
         for change in applied.changes.iter().filter(|change| wanted(change)) {
-            let (origin, remote) = (applied.dot.map(|dot| dot.origin.node), applied.remote);
+            let origin = applied.dot.map(|dot| dot.origin.node);
+            let remote = applied.remote;
             let put = |change| {
                 let remote_ops = RemoteOps::of(applied, &change);
                 mailbox.put(Letter { change, writer: applied.writer, origin, remote, remote_ops });
@@ -185,7 +186,8 @@ impl Watches {
         };
         // Whether it may hear of each is asked when that is delivered.
         let letters = page.items.into_iter().filter_map(|key| {
-            let (key, op) = (numax_crdt::Key::new(key).ok()?, kind.usual_op());
+            let key = numax_crdt::Key::new(key).ok()?;
+            let op = kind.usual_op();
             let change =
                 Change { kind, key, op, ops: OpKinds::default(), entries: Vec::new(), removed: false };
             Some(Letter {
@@ -235,7 +237,8 @@ pub(super) async fn feed(
     loop {
         match applied.recv().await {
             Ok(notice) => {
-                let (began, since) = ((applied.len() > BEHIND).then(thread_time), Instant::now());
+                let began = (applied.len() > BEHIND).then(thread_time);
+                let since = Instant::now();
                 watches.pass(&notice, &mailbox);
                 let end = if applied.is_empty() { 0 } else { log.borrow().position };
                 let is_far = far.is_for_long(end.saturating_sub(notice.position), since);
@@ -259,7 +262,8 @@ mod tests {
 
     #[test]
     fn notices_wait_for_a_module_that_is_far_behind_for_a_moment_only() {
-        let (mut far, start) = (Far::default(), Instant::now());
+        let mut far = Far::default();
+        let start = Instant::now();
         let seen = [2 * FAR, 1000, 1000, 2 * FAR, 2 * FAR, 2 * FAR];
         let cut = (0..).zip(seen).map(|(n, bytes)| far.is_for_long(bytes, start + n * FAR_FOR));
         assert_eq!(cut.collect::<Vec<_>>(), [false, false, false, false, true, false]);
@@ -284,11 +288,13 @@ mod tests {
     async fn a_module_that_has_missed_changes_hears_of_the_removals_that_are_listed() {
         use super::super::mailbox::{Mail, tests::letter};
         let policy = numax_policy::Policy::parse("[capabilities]\nsets = ['*']", "test").unwrap();
-        let (watches, mailbox) = (Watches::default(), Mailbox::default());
+        let watches = Watches::default();
+        let mailbox = Mailbox::default();
         watches.registering(&Arc::new(ModuleGrant::new("test".to_owned(), policy, None)), 0);
         let gone = Change { removed: true, ..letter("gone", numax_crdt::OpKind::Remove).change };
         let changes = vec![gone.clone(), letter("new", numax_crdt::OpKind::Add).change];
-        let (missed, bytes) = (vec![(Kind::Set, Range::default())], bytes::Bytes::new());
+        let missed = vec![(Kind::Set, Range::default())];
+        let bytes = bytes::Bytes::new();
         watches.pass(
             &Applied { position: 0, dot: None, bytes, remote: true, writer: None, changes, missed },
             &mailbox,

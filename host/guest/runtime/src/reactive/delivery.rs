@@ -153,7 +153,8 @@ impl Delivery {
 
     /// Notes how that call has ended. Gives the change that makes way for the others, if one does.
     pub(super) fn ended(&mut self, outcome: Outcome, now: Instant) -> Option<((Kind, Key), Fate)> {
-        let (told, failures) = (self.next().len(), &mut self.failures);
+        let told = self.next().len();
+        let failures = &mut self.failures;
         self.one_by_one = true;
         match outcome {
             Outcome::Handled => {
@@ -166,8 +167,8 @@ impl Delivery {
                 failures.pauses += 1;
             }
             Outcome::Transient if failures.delays < MAX_DELAYS && self.postponed.len() < MAX_POSTPONED => {
-                let (delay, letter) =
-                    (FIRST_DELAY * 2_u32.pow(failures.delays), self.letters.drain(..told.min(1)).next()?);
+                let delay = FIRST_DELAY * 2_u32.pow(failures.delays);
+                let letter = self.letters.drain(..told.min(1)).next()?;
                 (failures.paused_until, failures.delays) = (Some(now + delay), failures.delays + 1);
                 let name = name(&letter);
                 self.postponed.insert(name.clone(), (letter, std::mem::take(failures)));
@@ -198,7 +199,8 @@ mod tests {
             (Transient, Some((9, Fate::Postponed(FIRST_DELAY)))),
             (NodeFailed, None),
         ] {
-            let (mut delivery, now) = (Delivery::default(), Instant::now());
+            let mut delivery = Delivery::default();
+            let now = Instant::now();
             delivery.begin(vec![good.clone(), bad.clone(), last.clone()]);
             assert_eq!(delivery.next().len(), 3);
             assert_eq!([outcome, Handled].map(|outcome| delivery.ended(outcome, now)), [None, None]);
@@ -210,7 +212,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_postponed_change_comes_for_hours_and_never_behind_a_later_one() {
-        let (mut delivery, mut delays) = (Delivery::default(), Duration::ZERO);
+        let mut delivery = Delivery::default();
+        let mut delays = Duration::ZERO;
         delivery.begin(vec![letter("large", OpKind::Add)]);
         while delivery.left() > 0 {
             if let Some((_, Fate::Postponed(delay))) = delivery.ended(Outcome::Transient, Instant::now()) {

@@ -204,7 +204,8 @@ pub(super) mod tests {
 
     #[tokio::test]
     async fn what_waits_keeps_no_batch_alive_and_has_a_limit_in_bytes() {
-        let (m, batch) = (Mailbox::default(), Bytes::from(vec![b'a'; 1 << 20]));
+        let m = Mailbox::default();
+        let batch = Bytes::from(vec![b'a'; 1 << 20]);
         let of_batch = |number: usize| {
             let mut letter = letter("", OpKind::Add);
             letter.change.key = Key::new(batch.slice(..number)).unwrap();

@@ -155,7 +155,8 @@ impl Reactive {
         }
         let mut instance = Instance::new(&self.runtime, module).await?;
         self.watches.registering(module.grant(), instance.writer());
-        let (kind, backend) = (module.kind(), self.runtime.backend());
+        let kind = module.kind();
+        let backend = self.runtime.backend();
         if kind.message {
             self.inbox.open(module.grant().policy().subscribe());
         }
@@ -224,7 +225,8 @@ impl Reactive {
         // Another version may have tried to register, in vain.
         self.watches.alone();
         self.inbox.subscribe(&current.wanted.topics);
-        let (mut until, grace) = (pin!(until), self.grace);
+        let mut until = pin!(until);
+        let grace = self.grace;
         let ended = loop {
             // A module that publishes to itself always has a next event, and each may take nearly a tick.
             tokio::task::yield_now().await;
@@ -373,7 +375,8 @@ impl Reactive {
         };
         if let Some(((kind, key), fate)) = self.delivery.ended(outcome, self.now().0.into()) {
             self.has_moved_on = result.is_err();
-            let (module, key) = (grant.name(), format!("{key:?}"));
+            let module = grant.name();
+            let key = format!("{key:?}");
             match fate {
                 _ if !grant.may_log(&[&key]) => {}
                 Fate::Postponed(delay) => {
@@ -407,9 +410,12 @@ impl Reactive {
             self.replay = replay.once_more.then(|| self.every());
             return Ok(Vec::new());
         };
-        let (gate, mark) = (Gate::new(), feed.replica.reader().mark());
+        let gate = Gate::new();
+        let mark = feed.replica.reader().mark();
         gate.follow(feed.replica.durable());
-        let (watches, replica, rest) = (self.watches.clone(), feed.replica.clone(), replay.rest.clone());
+        let watches = self.watches.clone();
+        let replica = feed.replica.clone();
+        let rest = replay.rest.clone();
         let page = move || watches.page(&replica, &watch, rest);
         let page =
             numax_tasks::spawn_blocking(page).await.map_err(|e| RunError::Unavailable(e.to_string()))?;

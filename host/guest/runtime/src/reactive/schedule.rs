@@ -202,8 +202,8 @@ mod tests {
         let at = |seconds| (start + Duration::from_secs(seconds), SystemTime::UNIX_EPOCH);
         let timers =
             [50, 60].map(|s| Timer { name: s.to_string(), ..timer(When::Every(Duration::from_secs(s))) });
-        let (mut failed, mut next) =
-            (Schedule::new(&timers, at(0)).await, Schedule::new(&timers, at(80)).await);
+        let mut failed = Schedule::new(&timers, at(0)).await;
+        let mut next = Schedule::new(&timers, at(80)).await;
         failed.begin(0);
         next.follow(&failed.stop(at(50).0), at(80).0);
         assert_eq!([next.next(at(80)), next.next(at(90))], [Next::Wait(at(90).0), Next::Timer(1)]);

@@ -173,7 +173,8 @@ impl Runtime {
         let permit = InstancePermit::acquire(self.pools(), module.grant().account());
         let mut slot = self.slot(permit, module, stdio, Role::LongLived)?;
         let store = &mut slot.store;
-        let (meter, gate) = (store.data().cpu.clone(), store.data().session.gate().clone());
+        let meter = store.data().cpu.clone();
+        let gate = store.data().session.gate().clone();
         let run = Box::pin(async {
             match command.run(store).await? {
                 Ok(()) => store.data_mut().session.commit().await.map(|()| 0).map_err(Into::into),

@@ -40,7 +40,8 @@ mod tests {
 
     #[test]
     fn an_excerpt_keeps_the_message_wherever_a_language_prints_it() {
-        let (frames, noise) = ("    at dispatch (main.js:1)\n".repeat(200), "grün\n".repeat(500));
+        let frames = "    at dispatch (main.js:1)\n".repeat(200);
+        let noise = "grün\n".repeat(500);
         for (before, after) in [("", &*frames), (&*frames, ""), (&*noise, &*frames), ("", &*noise)] {
             let text = excerpt(&format!("{before}Error: no tea\n{after}"));
             assert!(text.contains("Error: no tea") && text.len() < EXCERPT + 10, "{text}");

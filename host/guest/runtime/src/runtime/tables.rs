@@ -125,12 +125,15 @@ impl Runtime {
         work: impl FnOnce(&Database, Weak<()>) -> Result<T, Error> + Send + 'static,
     ) -> Result<T, QueryError> {
         let tables = self.tables(module).await?.ok_or(QueryError::NoTables)?;
-        let (gate, mark) = (Gate::new(), tables.reader().mark());
+        let gate = Gate::new();
+        let mark = tables.reader().mark();
         gate.follow(self.backend().replica().await.map_err(QueryError::Unavailable)?.durable());
         tables.caught_up().await?;
         let run = async {
-            let (permit, caller) = (tables.permit().await, Arc::new(()));
-            let (shared, is_awaited) = (tables.clone(), Arc::downgrade(&caller));
+            let permit = tables.permit().await;
+            let caller = Arc::new(());
+            let shared = tables.clone();
+            let is_awaited = Arc::downgrade(&caller);
             let done =
                 numax_tasks::spawn_blocking(move || (work(shared.database(), is_awaited), permit)).await;
             let result = done.map_err(|error| QueryError::Unavailable(error.to_string()))?.0?;

@@ -26,7 +26,8 @@ impl<'a> AccessEntry<'a> {
         module: Option<&'a str>,
         trace: Scope,
     ) -> Box<Self> {
-        let (method, target) = (request.method().clone(), request.uri().clone());
+        let method = request.method().clone();
+        let target = request.uri().clone();
         Box::new(AccessEntry {
             client,
             method,

@@ -104,7 +104,8 @@ pub(super) async fn arrives(backend: &dyn Backend, batch: Dot) -> bool {
         // A new node has its datastore only when it has caught up. The guest is told why there is none.
         let Ok(replica) = backend.replica().await else { return false };
         // Readers see what was written here before other nodes are told of it.
-        let (is_own, mut pause) = (replica.origin() == Some(batch.origin), Duration::from_millis(1));
+        let is_own = replica.origin() == Some(batch.origin);
+        let mut pause = Duration::from_millis(1);
         while !is_own && !replica.reader().has(batch) {
             tokio::time::sleep(pause).await;
             pause = PAUSE.min(pause * 2);

@@ -52,7 +52,8 @@ pub(super) struct Conditions {
 impl Conditions {
     /// Other methods than GET and HEAD get the whole file, because their conditions are about what they change.
     pub(super) fn of<B>(request: &Request<B>) -> Conditions {
-        let (mut headers, is_head) = (HeaderMap::new(), request.method() == Method::HEAD);
+        let mut headers = HeaderMap::new();
+        let is_head = request.method() == Method::HEAD;
         if is_head || request.method() == Method::GET {
             for name in CONDITIONS {
                 for value in request.headers().get_all(&name) {

@@ -70,7 +70,9 @@ pub(super) async fn buffer_start(
         return Ok(request.map(|_| WasiBody::default()));
     }
     let (mut head, body) = request.into_parts();
-    let (mut rest, mut first, mut trailers) = (Some(body), BytesMut::new(), None);
+    let mut rest = Some(body);
+    let mut first = BytesMut::new();
+    let mut trailers = None;
     while first.len() < length
         && let Some(body) = &mut rest
     {

@@ -99,7 +99,9 @@ async fn read(Head { tag, gate, response, .. }: Head) -> Result<(StatusCode, Str
         return Err(RunError::Commit("the log failed".to_owned()));
     }
     let Ok(response) = response else { return Ok((StatusCode::BAD_GATEWAY, String::new())) };
-    let (status, mut body, mut start) = (response.status(), response.into_body(), Vec::<u8>::new());
+    let status = response.status();
+    let mut body = response.into_body();
+    let mut start = Vec::<u8>::new();
     while let Some(frame) = body.frame().await {
         let frame =
             frame.map_err(|_| RunError::Trap("the guest did not finish its response body".to_owned()))?;

@@ -19,7 +19,8 @@ pub(super) struct FailureLog<'a> {
 impl FailureLog<'_> {
     /// Logs an error, and returns the response for it.
     pub(super) fn respond(&self, error: &RunError, show_errors: bool) -> Response<WasiBody> {
-        let (id, response) = (self.log(error), failed(error));
+        let id = self.log(error);
+        let response = failed(error);
         let Some(id) = id.filter(|_| response.status() == StatusCode::INTERNAL_SERVER_ERROR) else {
             return response;
         };

@@ -120,7 +120,8 @@ impl ModuleHandler {
         }
         let (mut head, body) = request.into_parts();
         if live::is_hocuspocus(pool, &head) {
-            let (request, worker) = (Box::new(head), &self.live_worker);
+            let request = Box::new(head);
+            let worker = &self.live_worker;
             return self.live.hold_hocuspocus(Candidate { request, client, exchange, pool, worker });
         }
         if let Some(folder) = pool.module.files()

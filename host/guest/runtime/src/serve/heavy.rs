@@ -123,7 +123,8 @@ pub(super) async fn schedule<F: Future<Output = Result<(), RunError>> + Send>(
         .await
     }));
     let Some(threads) = threads else { return call.await };
-    let (module, processors) = (pool.module.grant().identity(), pool.module.grant().processors());
+    let module = pool.module.grant().identity();
+    let processors = pool.module.grant().processors();
     let ends = |ended| {
         processors.call_has_ended();
         if !processors.is_computing() {
@@ -136,7 +137,8 @@ pub(super) async fn schedule<F: Future<Output = Result<(), RunError>> + Send>(
         return ends(ended);
     }
     loop {
-        let (of_module, short) = (processors.clone(), threads.short.clone());
+        let of_module = processors.clone();
+        let short = threads.short.clone();
         let is_narrow = move || {
             of_module.is_computing()
                 && !of_module.is_stalling()

@@ -122,7 +122,8 @@ impl Invoker {
         if let Some(first_claim) = &first_claim {
             request.extensions_mut().insert(first_claim.clone());
         }
-        let ((sender, receiver), limit) = (oneshot::channel(), self.config.timeout);
+        let (sender, receiver) = oneshot::channel();
+        let limit = self.config.timeout;
         let call: Call = Box::pin(schedule(self.heavy.clone(), pool.clone(), move |pool| {
             pool.run(request, client, sender, limit)
         }));
@@ -183,7 +184,9 @@ impl Invoker {
         target: Uri,
         first_claim: Option<FirstClaim>,
     ) -> Running {
-        let (limit, drain, admission) = (self.config.timeout, self.config.drain, self.admission.clone());
+        let limit = self.config.timeout;
+        let drain = self.config.drain;
+        let admission = self.admission.clone();
         let over = Arc::new(Notify::new());
         let response_ended = over.clone();
         let task = self.tasks.spawn(async move {
@@ -258,8 +261,8 @@ impl Invoker {
         if status == StatusCode::SERVICE_UNAVAILABLE {
             invite_retry(response.headers_mut());
         }
-        let (has_body, length) =
-            (!is_head && allows_body(status), single_content_length(response.headers_mut()));
+        let has_body = !is_head && allows_body(status);
+        let length = single_content_length(response.headers_mut());
         // After a 204, a proxy might read the next response as its body. A 304 would say that the cached body is empty (RFC 9110, 8.6).
         if status == StatusCode::NO_CONTENT || status == StatusCode::NOT_MODIFIED && length == Some(0) {
             response.headers_mut().remove(CONTENT_LENGTH);

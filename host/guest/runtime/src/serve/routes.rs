@@ -109,15 +109,15 @@ impl Routes {
             let before = served.extract_if(.., |served| served.module.name() == module.name()).next();
             let readers = before.as_ref().and_then(|before| Some(before.pools.first()?.readers.clone()));
             let readers = readers.unwrap_or_else(|| Readers::new(FILE_READS));
-            let (withdrawn, replaced) =
-                (CancellationToken::new(), before.map(|before| before.replace_with(module)));
+            let withdrawn = CancellationToken::new();
+            let replaced = before.map(|before| before.replace_with(module));
             let pool = |_| {
                 // Each request locks its pool's token, so the workers do not share one.
                 let withdrawn = withdrawn.child_token();
                 InstancePool::new(self.runtime.clone(), module.clone(), withdrawn, readers.clone())
             };
-            let (pools, (replaced, ended)) =
-                ((0..self.workers).map(pool).collect(), replaced.unwrap_or_default());
+            let pools = (0..self.workers).map(pool).collect();
+            let (replaced, ended) = replaced.unwrap_or_default();
             ending = ended;
             served.push(Served { module: module.clone(), pools, withdrawn, replaced });
         })?;

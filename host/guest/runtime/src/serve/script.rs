@@ -58,7 +58,8 @@ impl HttpScript {
             has_head.store(true, Relaxed);
             Some(read(head, pool.readers.clone()).await)
         });
-        let (mut ended, mut answer) = (None, None);
+        let mut ended = None;
+        let mut answer = None;
         // The guest always comes first, and what it has given is taken behind it: the same order each time.
         poll_fn(|cx| {
             if ended.is_none()

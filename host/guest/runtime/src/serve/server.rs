@@ -61,7 +61,8 @@ impl HttpServer {
         };
         let memory = usize::try_from(runtime.pools().total_memory() / 2).unwrap_or(usize::MAX);
         let listener = Listener::bind(addr, config.listener(memory)).await.map_err(failed)?;
-        let (limit, wanted) = (listener.connections().limit(), config.max_connections);
+        let limit = listener.connections().limit();
+        let wanted = config.max_connections;
         if limit < wanted && wanted != HttpConfig::default().max_connections {
             let cap =
                 if listener.is_limited_by_memory() { "guests.max_memory" } else { "the limit of open files" };
@@ -69,7 +70,8 @@ impl HttpServer {
         }
 
         let admission = Admission::new(runtime, listener.connections().clone());
-        let (heavy, config) = (config.heavy_threads.then(Arc::default), Arc::new(config));
+        let heavy = config.heavy_threads.then(Arc::default);
+        let config = Arc::new(config);
         let stop = CancellationToken::new();
         let live = Live::new(runtime, listener.held_limit(), stop.clone());
         let handlers = (0..workers).map(|worker| {

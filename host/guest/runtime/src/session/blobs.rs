@@ -138,7 +138,9 @@ impl Session {
     /// Commits a chunk as a turn of a second session. So the module's storage quota and flow control apply, and the guest's own turn
     /// stays open.
     async fn store_chunk(&mut self, chunk: Chunk) -> Result<(), SessionError> {
-        let (grant, backend, node) = (self.grant.clone(), self.backend.clone(), self.node.clone());
+        let grant = self.grant.clone();
+        let backend = self.backend.clone();
+        let node = self.node.clone();
         let mut writer = Box::new(Session::new(grant, backend, node, self.cpu.clone(), Role::Request));
         writer.pay_for_upload(chunk.size()).await?;
         writer.open().await?.replica.wait_for_chunk_flush().await;

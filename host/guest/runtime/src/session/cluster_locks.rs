@@ -155,7 +155,8 @@ impl Session {
             )));
         }
         // The span omits the names, because they can be values.
-        let (mut span, began) = (Span::child("lock"), Instant::now());
+        let mut span = Span::child("lock");
+        let began = Instant::now();
         span.set("numax.locks", new.len());
         let waited = async {
             let total = new.len();
@@ -184,8 +185,10 @@ impl Session {
         name: &str,
         deadline: Instant,
     ) -> Result<(), SessionError> {
-        let (key, has_local) = (self.module_key(LOCKS, name)?, self.locks.contains_key(&lock));
-        let (backend, grant) = (self.backend.clone(), self.grant.clone());
+        let key = self.module_key(LOCKS, name)?;
+        let has_local = self.locks.contains_key(&lock);
+        let backend = self.backend.clone();
+        let grant = self.grant.clone();
         let acquire = async {
             let share = backend.lock(key, deadline).await?;
             let permit = if has_local { None } else { grant.locks().lock(lock).await };

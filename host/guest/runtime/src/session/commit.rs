@@ -144,7 +144,8 @@ impl Session {
         ending: Option<Ending>,
     ) -> Result<(), RunError> {
         let Some(open) = &mut self.open else { return Ok(()) };
-        let (stored, weight) = (open.draft.stored(), open.draft.weight());
+        let stored = open.draft.stored();
+        let weight = open.draft.weight();
         let handler_writes = std::mem::take(&mut self.jobs).handler_writes;
         let added_at = handler_writes.map_or(open.draft.stored_at_last_addition(), |writes| writes.added_at);
         let mut batch = match open.draft.holds_texts() {
@@ -212,7 +213,8 @@ impl Session {
     /// Takes the batch of a turn that holds documents: places its edits, and makes the folds that they bring about.
     async fn take_with_texts(&mut self, reader: Reader) -> Result<LocalBatch, RunError> {
         let take = move |draft: &mut Draft| {
-            let (size, batch) = (Size::of_document(draft.texts_memory()), draft.take());
+            let size = Size::of_document(draft.texts_memory());
+            let batch = draft.take();
             (batch.has_folds(&reader).then_some(size), batch, reader)
         };
         let (folds, batch, reader) =
@@ -240,13 +242,15 @@ impl Session {
         Measures { bytes, sent, writes, weight, added_at }: Measures,
     ) -> Result<impl FnOnce(&CommitTicket) + Send + use<>, SessionError> {
         let reader = self.open().await?.reader.clone();
-        let (bus, module) = (self.backend.bus(), self.grant.identity());
+        let bus = self.backend.bus();
+        let module = self.grant.identity();
         let scarcity = reader.scarcity();
         // What it owes for a short disk can be minutes, which must end with that.
         let is_relieved = || scarcity > 1 && reader.scarcity() <= 1;
         let load = bytes.max(writes * PACED_WRITE);
         let paced = bytes.saturating_mul(scarcity).max(load);
-        let (grant, crawls) = (&self.grant, Once::new());
+        let grant = &self.grant;
+        let crawls = Once::new();
         // Of a short disk and a slow peer the dearer counts.
         let price = || match bus.flow().pace(module, sent, Instant::now) {
             _ if is_relieved() => 0,

@@ -155,11 +155,12 @@ impl Session {
 
     /// Takes hold of a document, behind the lock of [contested](crate::grant::deadlocks::Contested) ones if the turn begins with such a one.
     async fn hold_document(&mut self, key: &Key) -> Result<(), SessionError> {
-        let (name, grant) = (key.as_str().unwrap_or_default(), self.grant.clone());
+        let name = key.as_str().unwrap_or_default();
+        let grant = self.grant.clone();
         let is_first = self.open.as_ref().is_none_or(|open| !open.draft.holds_texts());
         if is_first {
-            let (document, lock) =
-                (Exclusive::document(key), Exclusive::Contested { module: grant.identity() });
+            let document = Exclusive::document(key);
+            let lock = Exclusive::Contested { module: grant.identity() };
             // Only for a turn that holds nothing, or that lock could itself be part of a circle.
             if self.locks.is_empty() && grant.contested().has(document, Instant::now) {
                 self.take(lock, name).await?;

@@ -41,7 +41,8 @@ impl Session {
         let bytes = payload.len() + key.as_ref().map_or(0, String::len);
         // What is too large is refused below, and must not use up the module's rate.
         let cost = if bytes > MAX_PAYLOAD_BYTES + MAX_KEY_BYTES { Cost::Free } else { Cost::Write(bytes) };
-        let (queue, _held) = (self.own_queue(queue, cost)?, self.hold_bytes(bytes)?);
+        let queue = self.own_queue(queue, cost)?;
+        let _held = self.hold_bytes(bytes)?;
         if self.backend.stored_jobs(self.grant.name()).saturating_add(self.jobs.enqueued) >= MAX_STORED_JOBS {
             return Err(SessionError::Quota(format!(
                 "the module has {MAX_STORED_JOBS} stored jobs, which is the limit; wait until some have finished, or \
@@ -49,7 +50,8 @@ impl Session {
             )));
         }
         let replica = &self.open().await?.replica;
-        let (now_ms, this_node) = (replica.now_ms(), replica.node());
+        let now_ms = replica.now_ms();
+        let this_node = replica.node();
         let name = queue.job(match &key {
             Some(key) => JobId::of_key(&queue.queue, key),
             None => JobId::generate(now_ms, self.grant.random()),
@@ -170,7 +172,8 @@ impl Session {
         end: impl Fn(&mut Draft, u64) -> Result<(), DraftError>,
     ) -> Result<(), SessionError> {
         let open = self.open().await?;
-        let (now_ms, added_at) = (open.replica.now_ms(), open.draft.stored_at_last_addition());
+        let now_ms = open.replica.now_ms();
+        let added_at = open.draft.stored_at_last_addition();
         self.jobs.handler_writes = Some(HandlerWrites { added_at });
         self.step(|draft| {
             draft.set_full(false);

@@ -89,7 +89,8 @@ impl MemoryLimit {
     /// Whether an instance of `bytes` would fit on an empty node. The handlers of a module that serves HTTP leave memory for
     /// its requests, because their instance never shrinks.
     fn could_have(&self, bytes: u64) -> bool {
-        let (account, mut spare) = (self.grant.account(), 0);
+        let account = self.grant.account();
+        let mut spare = 0;
         if self.role() == Role::LongLived && self.grant.policy().allows(Capability::Serve, "") {
             spare = (2 * account.initial_memory()).clamp(bytes / 8, bytes);
         }
@@ -267,7 +268,8 @@ mod tests {
 
     #[test]
     fn instances_that_take_all_they_can_leave_room_for_an_answer() {
-        let (mut by_steps, mut at_once) = (limit("", 64 << 20), limit("", 64 << 20));
+        let mut by_steps = limit("", 64 << 20);
+        let mut at_once = limit("", 64 << 20);
         while by_steps.grow(1 << 16).is_ok() {}
         (1..1024).rev().find(|pages| at_once.grow(pages << 16).is_ok()).unwrap();
         assert!(by_steps.reserve(1 << 20).is_ok() && at_once.reserve(1 << 20).is_ok());

@@ -141,7 +141,8 @@ impl Session {
         role: Role,
     ) -> Session {
         grant.log_room().on(&backend);
-        let (gate, writer) = (Gate::for_module(backend.bus(), grant.policy()), next_writer());
+        let gate = Gate::for_module(backend.bus(), grant.policy());
+        let writer = next_writer();
         let turn_memory = Reservation::new(node.pools.clone(), grant.account().clone());
         Session {
             memory: MemoryLimit::new(node.pools.clone(), grant.clone(), role),
@@ -351,7 +352,8 @@ impl Session {
         bytes: usize,
         mut step: impl FnMut(&mut Draft, &Key) -> Result<R, DraftError>,
     ) -> Result<R, SessionError> {
-        let (key, _held) = (self.writable(values, name, bytes)?, self.hold_bytes(bytes)?);
+        let key = self.writable(values, name, bytes)?;
+        let _held = self.hold_bytes(bytes)?;
         self.step(|draft| step(draft, &key)).await
     }
 
@@ -401,7 +403,8 @@ impl Session {
                         continue;
                     }
                 };
-                let (key, caller) = (key.clone(), Arc::new(()));
+                let key = key.clone();
+                let caller = Arc::new(());
                 let (done, loading);
                 let waits = Arc::downgrade(&caller);
                 let work = move |draft: &mut Draft| {
@@ -434,7 +437,8 @@ impl Session {
         size: Size,
         work: impl FnOnce(&mut Draft) -> R + Send + 'static,
     ) -> Result<R, SessionError> {
-        let (cpu, writer) = (self.cpu.clone(), self.writer);
+        let cpu = self.cpu.clone();
+        let writer = self.writer;
         let open = self.open().await?;
         let mut draft = std::mem::replace(&mut open.draft, Draft::new(open.reader.clone(), writer));
         let Ok((done, draft)) = cpu.offload(size, move || (work(&mut draft), draft)).await else {
@@ -493,7 +497,8 @@ impl Session {
         let Some(storage) = lacking.cloned() else { return Ok(()) };
         storage.set_table_bytes(self.grant.table_bytes());
         let reader = self.open().await?.reader.clone();
-        let (backend, folders) = (self.backend.clone(), self.grant.folder_disks().clone());
+        let backend = self.backend.clone();
+        let folders = self.grant.folder_disks().clone();
         let disk = move || Some(folders.left_for_rows(backend.disk()?));
         let allowed = storage.renew(reader, self.node.rows.clone(), disk, stored as u64).await;
         if let Err(SessionError::Quota(_)) = allowed {

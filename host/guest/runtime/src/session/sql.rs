@@ -64,8 +64,10 @@ impl Session {
 
         let mark = tables.reader().mark();
         tables.caught_up().await?;
-        let (budget, caller) = (self.query_budget(), Arc::new(()));
-        let (shared, is_awaited) = (tables.clone(), Arc::downgrade(&caller));
+        let budget = self.query_budget();
+        let caller = Arc::new(());
+        let shared = tables.clone();
+        let is_awaited = Arc::downgrade(&caller);
         let run = move || {
             let began = thread_time();
             let keep_going =

@@ -62,7 +62,8 @@ mod tests {
                     let range = Range { from: from.into(), to: to.map(Bytes::from), back };
                     let mut keys = keys;
                     keys.sort_by(|a, b| if back { b.cmp(a) } else { a.cmp(b) });
-                    let (mut rest, mut found) = (Some(range.clone()), Vec::new());
+                    let mut rest = Some(range.clone());
+                    let mut found = Vec::new();
                     while let Some(left) = rest
                         && let Some(stretch) = stretch(&granted, &left)
                     {

@@ -47,7 +47,8 @@ impl ModuleTables {
             Some(previous) => (previous.permits.clone(), previous.query_time.clone()),
             None => (Permits::new(processors.clamp(MIN_QUERIES, MAX_QUERIES)), Arc::default()),
         };
-        let (module, reader) = (module.to_owned(), replica.reader());
+        let module = module.to_owned();
+        let reader = replica.reader();
         ModuleTables { module, database, reader, permits, query_time, logged_scans: Mutex::default() }
     }
 

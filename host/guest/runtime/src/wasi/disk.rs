@@ -146,7 +146,8 @@ pub(crate) async fn has_room(
     let look = move |of: &DiskUsage, may_count| {
         look(of, |disk| reserve.of(disk, shared, of.share.stored(&*backend)), may_count)
     };
-    let (glance, of) = (look.clone(), module.clone());
+    let glance = look.clone();
+    let of = module.clone();
     let has_room = match numax_tasks::spawn_blocking(move || glance(&of, false)).await {
         Ok(Err(Lack::Uncounted)) => counting(module.clone(), move |of| look(of, true)).await == Some(Ok(())),
         seen => matches!(seen, Ok(Ok(()))),
@@ -207,7 +208,8 @@ fn look(module: &DiskUsage, reserve: impl Fn(Space) -> u64, may_count: bool) -> 
         let settled = module.share.settled(disk, left(disk)?, module.files.booked().bytes, sync);
         let bytes = left(settled.ok_or(Lack::Room)?)?;
         let files = files.checked_sub(FILES).ok_or(Lack::Room)?;
-        let (own, quota) = (&module.files, module.grant.account().cap(disk.total));
+        let own = &module.files;
+        let quota = module.grant.account().cap(disk.total);
         let now = Standing { left: Usage { bytes, files }, booked: own.booked(), quota };
         let is_alone = quota == u64::MAX
             && module.grant.folder_disks().modules < 2
@@ -256,7 +258,8 @@ mod tests {
 
     #[test]
     fn a_disk_that_shows_writes_late_is_not_filled() {
-        let (share, mut disk) = (DiskShare::default(), Space { free: 1000 << 20, total: 0, device: 1 });
+        let share = DiskShare::default();
+        let mut disk = Space { free: 1000 << 20, total: 0, device: 1 };
         let written = (0..1000).take_while(|mib| {
             let synced = Space { free: (1000 - mib) << 20, ..disk };
             disk = share.settled(disk, disk.free - (500 << 20), mib << 20, || Some(synced)).unwrap();
@@ -267,7 +270,8 @@ mod tests {
 
     #[test]
     fn rows_have_half_of_a_disk_with_a_folder_to_write_in() {
-        let (folder, disks) = (tempfile::tempdir().unwrap(), FolderDisks::default());
+        let folder = tempfile::tempdir().unwrap();
+        let disks = FolderDisks::default();
         let disk = Space { total: 800, ..Space::of(folder.path()).unwrap() };
         for (write, left) in [(false, 800), (true, 400)] {
             let grant = format!("fs = [{{ host = {:?}, guest = '/d', write = {write} }}]", folder.path());

@@ -39,12 +39,14 @@ impl FileReader {
             return;
         }
         // Weak, or a read that is given up could be the one to close the file, on a worker.
-        let (file, position) = (Arc::downgrade(&self.file), self.position);
+        let file = Arc::downgrade(&self.file);
+        let position = self.position;
         let grant = self.grant.clone();
         self.state = State::Reading(AbortOnDropHandle::new(tokio::spawn(async move {
             let permit = grant.blocking().file_calls.acquire().await;
             let read = move || {
-                let (_permit, mut bytes) = (permit, vec![0; size.min(MOST)]);
+                let _permit = permit;
+                let mut bytes = vec![0; size.min(MOST)];
                 let file = file.upgrade().ok_or(io::ErrorKind::NotFound)?;
                 let length = numax_os::files::read_at(&file, &mut bytes, position)?;
                 bytes.truncate(length);
@@ -113,8 +115,9 @@ mod tests {
     async fn a_read_that_does_not_wait_needs_a_permit_too() {
         let grant =
             Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
-        let (mut file, mut permits, moment) =
-            (tempfile::tempfile().unwrap(), Vec::new(), Duration::from_millis(50));
+        let mut file = tempfile::tempfile().unwrap();
+        let mut permits = Vec::new();
+        let moment = Duration::from_millis(50);
         file.write_all(b"content").unwrap();
         while let Ok(permit) = timeout(moment, grant.blocking().file_calls.acquire()).await {
             permits.push(permit);

@@ -95,8 +95,8 @@ impl FilesInUse {
     /// What these folders take of their disk, with the files that were removed and are still open, and the folders that those may keep. Blocking.
     pub(super) fn count(&self, folders: &[PathBuf], device: u64) -> Option<Usage> {
         let open = self.open.lock().clone();
-        let (open, now) =
-            (open.iter().filter_map(|(file, before)| Some((file.upgrade()?, *before))), self.removed());
+        let open = open.iter().filter_map(|(file, before)| Some((file.upgrade()?, *before)));
+        let now = self.removed();
         let nameless =
             open.clone().filter(|(file, before)| before.files < now.files && has_lost_its_name(file));
         let before = nameless.map(|(_, before)| before).min_by_key(|before| before.files).unwrap_or(now);
@@ -195,8 +195,10 @@ mod tests {
 
     #[test]
     fn a_removed_file_counts_once_until_it_is_closed() {
-        let (folder, files) = (tempfile::tempdir().unwrap(), FilesInUse::default());
-        let (path, disk) = (folder.path().join("file"), numax_os::files::Space::of(folder.path()).unwrap());
+        let folder = tempfile::tempdir().unwrap();
+        let files = FilesInUse::default();
+        let path = folder.path().join("file");
+        let disk = numax_os::files::Space::of(folder.path()).unwrap();
         let count = || files.count(&[folder.path().to_owned()], disk.device).unwrap().files;
         files.removes(4096);
         let open = [(); 2].map(|()| Arc::new(File::create(&path).unwrap()));

@@ -141,7 +141,8 @@ impl ProtectedPaths {
                 return refuse(folder, format!("a module that writes there could replace {path}; {APART}"));
             }
             if let Some((folder, path)) = other.reaches(&new) {
-                let (module, other) = (module.to_owned(), other.module.clone());
+                let module = module.to_owned();
+                let other = other.module.clone();
                 return Err(LoadError::Exposed { module, path: path.clone(), other, folder: folder.clone() });
             }
         }
@@ -172,8 +173,9 @@ fn replacing<'a>(path: &Path, writable: &'a [PathBuf]) -> Option<&'a PathBuf> {
 
 /// The folders in which the names of a path and of its links are looked up; none if those are too many.
 fn way_to(path: &Path) -> Option<Vec<PathBuf>> {
-    let (mut at, mut rest, mut way) =
-        (PathBuf::new(), std::path::absolute(path).unwrap_or_default(), Vec::new());
+    let mut at = PathBuf::new();
+    let mut rest = std::path::absolute(path).unwrap_or_default();
+    let mut way = Vec::new();
     for _ in 0..MAX_DEPTH {
         let mut parts = rest.components();
         let mut link = PathBuf::new();
@@ -199,7 +201,8 @@ mod tests {
 
     #[test]
     fn a_neighbour_s_new_link_into_its_folder_does_not_stop_a_module_s_reload() {
-        let (home, protected_paths) = (tempfile::tempdir().unwrap(), ProtectedPaths::new(None));
+        let home = tempfile::tempdir().unwrap();
+        let protected_paths = ProtectedPaths::new(None);
         let [folder, file] = ["folder", "other.wasm"].map(|name| home.path().join(name));
         std::fs::create_dir(&folder).unwrap();
         let grant = format!("capabilities.fs = [{{ host = {folder:?}, guest = '/d', write = true }}]");

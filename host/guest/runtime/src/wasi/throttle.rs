@@ -44,7 +44,8 @@ impl<S> Throttled<S> {
 
     /// Counts so many bytes, and says how long to wait behind them.
     fn wait_after(&self, bytes: usize) -> Duration {
-        let (mut paid, now) = (self.paid.lock(), Instant::now());
+        let mut paid = self.paid.lock();
+        let now = Instant::now();
         *paid = now.max(*paid) + BYTE * u32::try_from(bytes).unwrap_or(u32::MAX);
         paid.saturating_duration_since(now + BURST)
     }
@@ -154,7 +155,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_flood_has_to_wait_on_every_handle_and_traps_if_it_does_not() {
-        let (stderr, piece) = (Throttled::new(std::io::empty()), Bytes::from(vec![0; PERMIT]));
+        let stderr = Throttled::new(std::io::empty());
+        let piece = Bytes::from(vec![0; PERMIT]);
         let write = || stderr.p2_stream().write(piece.clone());
         assert!((0..1000).any(|_| write().is_ok() && stderr.p2_stream().check_write().unwrap() == 0));
         assert_eq!(stderr.p2_stream().write_ready().await.unwrap(), PERMIT);

@@ -46,7 +46,8 @@ async fn is_unchanged(node: &Node, server: &Server) {
 
 #[tokio::test]
 async fn the_host_sends_a_file_with_ranges_and_conditions() {
-    let (node, bytes) = (Node::new(), content(2 * CHUNK_SIZE + 10));
+    let node = Node::new();
+    let bytes = content(2 * CHUNK_SIZE + 10);
     let server = families(&node, "blobs-ranges").await;
     assert_eq!(get(server.addr(), "/blob/a").await.status(), 404);
     assert_eq!(put(&server, "a", "image/png", &bytes).await.text(), bytes.len().to_string());
@@ -170,7 +171,8 @@ async fn a_turn_that_fails_keeps_the_old_file_and_removes_its_chunks() {
     let server = serve(&node, load(Guest::Families, "blobs-turns", &policy)).await;
     put(&server, "a", "text/plain", b"old").await;
     let piece = json!({ "times": ["ab", CHUNK_SIZE] });
-    let (replace, remove) = (json!(["blobs.put", "a", "", [piece]]), json!(["blobs.remove", "a"]));
+    let replace = json!(["blobs.put", "a", "", [piece]]);
+    let remove = json!(["blobs.remove", "a"]);
     for write in [&replace, &remove] {
         tell(&server, json!([write, ["turn.rollback"]])).await;
         is_unchanged(&node, &server).await;
@@ -273,13 +275,14 @@ async fn an_upload_waits_for_the_write_rate_and_fails_at_the_storage_quota() {
 #[tokio::test]
 async fn a_removal_during_a_download_cuts_the_response() {
     // The file is larger than what the sockets buffer.
-    let (node, bytes) = (Node::new(), content(1 << 20).repeat(32));
+    let node = Node::new();
+    let bytes = content(1 << 20).repeat(32);
     let server = families(&node, "blobs-removal").await;
     let mut upload = numax_blobs::Upload::begin(&node.replica, key("a"), "").unwrap();
     upload.write(&bytes).await.unwrap();
     upload.commit().await.unwrap();
-    let (mut served, mut streamed) =
-        (Client::connect(server.addr()).await, Client::connect(server.addr()).await);
+    let mut served = Client::connect(server.addr()).await;
+    let mut streamed = Client::connect(server.addr()).await;
     served.request("GET", "/blob/a").await;
     streamed.request("GET", "/stream/a").await;
     assert_eq!(served.head().await.unwrap().header("content-length"), Some(&*bytes.len().to_string()));

@@ -44,7 +44,8 @@ async fn a_handler_that_has_called_claim_outlives_its_client() {
         ["claims.claim", "held", "ada", null],
         ["registers.set", "user", "x"]
     ]);
-    let (mut client, body) = (Client::connect(server.addr()).await, calls(&turn).to_string());
+    let mut client = Client::connect(server.addr()).await;
+    let body = calls(&turn).to_string();
     client
         .send(format!("POST / HTTP/1.1\r\nhost: test\r\ncontent-length: {}\r\n\r\n{body}", body.len()))
         .await;

@@ -203,7 +203,8 @@ pub async fn ask(addr: SocketAddr, method: &str, target: &str, headers: &str) ->
 
 /// One request with a body on a connection of its own.
 pub async fn post(addr: SocketAddr, target: &str, body: impl AsRef<[u8]>) -> Answer {
-    let (mut client, body) = (Client::connect(addr).await, body.as_ref());
+    let mut client = Client::connect(addr).await;
+    let body = body.as_ref();
     client
         .send(format!("POST {target} HTTP/1.1\r\nhost: test\r\ncontent-length: {}\r\n\r\n", body.len()))
         .await;

@@ -143,7 +143,8 @@ fn strip(batch: &mut Batch) {
 
 #[tokio::test]
 async fn the_same_batches_come_whatever_is_in_memory() {
-    let (none, all) = (history(0).await, history(1_000_000).await);
+    let none = history(0).await;
+    let all = history(1_000_000).await;
     assert_eq!(none.len(), 40);
     assert_eq!(none, all);
 }
@@ -177,7 +178,8 @@ async fn the_parts_of_a_composed_component_pass_strings_to_each_other() {
         crate::node::policy(OPEN),
         Default::default(),
     );
-    let (node, module) = (Node::new(), artifact.unwrap().load(&engine()).unwrap());
+    let node = Node::new();
+    let module = artifact.unwrap().load(&engine()).unwrap();
     assert_eq!(Runtime::new(engine(), node.backend()).run_command(&module).await.unwrap(), 0);
 }
 

@@ -15,7 +15,8 @@ use wit_bindgen_core::{Files, WorldGenerator};
 const POLICY: &str = "[capabilities]\nkeyvalue = ['default', 'other']\nenv = ['shop']\n";
 
 static GUEST: LazyLock<PathBuf> = LazyLock::new(|| {
-    let (here, mut resolve) = (Path::new(env!("CARGO_MANIFEST_DIR")), Resolve::default());
+    let here = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let mut resolve = Resolve::default();
     let mut files =
         Vec::from_iter(fs::read_dir(here.join("../../../wit/compat")).unwrap().map(|e| e.unwrap().path()));
     files.sort();
@@ -37,12 +38,13 @@ pub fn guest(name: &str, resolve: Resolve, package: PackageId) -> PathBuf {
 
 /// Writes the Rust bindings of a package's only world, and returns their file.
 pub fn bindings(name: &str, mut resolve: Resolve, package: PackageId) -> PathBuf {
-    let (world, mut files) = (resolve.select_world(&[package], None).unwrap(), Files::default());
+    let world = resolve.select_world(&[package], None).unwrap();
+    let mut files = Files::default();
     let options = wit_bindgen_rust::Opts { generate_all: true, ..Default::default() };
     options.build().generate(&mut resolve, world, &mut files).unwrap();
 
-    let (bindings, code) =
-        (built::cache().join(format!("{name}-bindings.rs")), files.iter().next().unwrap().1);
+    let bindings = built::cache().join(format!("{name}-bindings.rs"));
+    let code = files.iter().next().unwrap().1;
     if fs::read(&bindings).ok().as_deref() != Some(code) {
         fs::create_dir_all(built::cache()).unwrap();
         fs::write(&bindings, code).unwrap();
@@ -96,7 +98,8 @@ async fn every_draft_shows_the_same_store() {
 
 #[tokio::test]
 async fn an_answer_counts_as_memory_while_it_is_gathered() {
-    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 16 << 20));
+    let node = Node::new();
+    let engine = engine_with(|config| config.max_memory = 16 << 20);
     let options = ModuleOptions { args: vec!["much".to_owned()], ..ModuleOptions::default() };
     let module = Module::load(&engine, &*GUEST, policy(POLICY), options).unwrap();
     assert_eq!(Runtime::new(engine, node.backend()).run_command(&module).await.unwrap(), 0);
@@ -104,7 +107,8 @@ async fn an_answer_counts_as_memory_while_it_is_gathered() {
 
 #[tokio::test]
 async fn grants_quotas_settings_and_the_log() {
-    let (node, policy) = (Node::new(), format!("{POLICY}maps = ['*']\n[quotas]\nbytes_written_per_sec = 1"));
+    let node = Node::new();
+    let policy = format!("{POLICY}maps = ['*']\n[quotas]\nbytes_written_per_sec = 1");
     assert!(succeeds(&node, load("compat-denied", &policy, "denied, settings, over-quota")).await);
     let log = logs::of("compat-denied").join("\n");
     for words in [
@@ -131,7 +135,8 @@ async fn atomic_calls_are_commit_points() {
 
 #[tokio::test]
 async fn increments_of_all_nodes_add_up() {
-    let (mut a, mut b) = (Node::new(), Node::elsewhere());
+    let mut a = Node::new();
+    let mut b = Node::elsewhere();
     for (on_a, on_b, then) in [
         ("add n 1, add n 2", "add n 10", "is n 13"),
         ("add n -3", "add n 10", "is n 20"),
@@ -153,7 +158,8 @@ async fn increments_of_all_nodes_add_up() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn modules_that_race_never_get_the_same_number() {
-    let (node, mut racing) = (Node::new(), JoinSet::new());
+    let node = Node::new();
+    let mut racing = JoinSet::new();
     let modules = ["ticket", "swap-ticket"].map(|step| load(step, POLICY, &[step; 25].join(", ")));
     for module in modules.into_iter().cycle().take(8) {
         let runtime = Runtime::new(engine(), node.backend());
@@ -166,7 +172,8 @@ async fn modules_that_race_never_get_the_same_number() {
 #[tokio::test]
 async fn the_watcher_of_the_first_draft_is_called_too() {
     // The drafts differ in the name alone. A length in two bytes keeps that of the section.
-    let (mut bytes, name) = (fs::read(&*GUEST).unwrap(), b"\x22wasi:keyvalue/watcher@0.2.0-draft2");
+    let mut bytes = fs::read(&*GUEST).unwrap();
+    let name = b"\x22wasi:keyvalue/watcher@0.2.0-draft2";
     let places = Vec::from_iter((0..bytes.len()).filter(|at| bytes[*at..].starts_with(name)));
     assert!(!places.is_empty());
     for at in places {
@@ -183,7 +190,8 @@ async fn the_watcher_of_the_first_draft_is_called_too() {
 
 #[tokio::test]
 async fn a_watcher_hears_of_local_and_remote_changes() {
-    let (here, mut there) = (Node::new(), Node::elsewhere());
+    let here = Node::new();
+    let mut there = Node::elsewhere();
     let _watcher = handlers::start(&here, load("compat-watcher", POLICY, "")).await.unwrap();
     let stranger = load("compat-stranger", "[capabilities]\nkeyvalue = ['other']\nmaps = ['*']", "");
     let _stranger = handlers::start(&here, stranger).await.unwrap();

@@ -9,7 +9,8 @@ use std::time::Duration;
 use wit_bindgen_core::wit_parser::Resolve;
 
 static GUEST: LazyLock<PathBuf> = LazyLock::new(|| {
-    let (wit, mut resolve) = (Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../wit"), Resolve::default());
+    let wit = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../wit");
+    let mut resolve = Resolve::default();
     resolve.push_dir(&wit).unwrap();
     let package = resolve.push_file(wit.join("experimental/crdts.wit")).unwrap();
     guest("crdts", resolve, package)
@@ -32,7 +33,8 @@ fn states(node: &Node) -> u64 {
 
 #[tokio::test]
 async fn concurrent_states_are_merged_by_readers_and_stay_until_a_writer_has_seen_them() {
-    let (mut a, mut b) = (Node::new(), Node::elsewhere());
+    let mut a = Node::new();
+    let mut b = Node::elsewhere();
     run(&a, "invalid size, is nothing, add 1, add 7, add 7, is 71").await;
     run(&b, "add 52").await;
     send(&mut b, &a).await;

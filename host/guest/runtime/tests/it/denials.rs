@@ -199,7 +199,8 @@ fn name_elements(args: &mut Value) {
 #[tokio::test]
 async fn values_are_read_and_written_with_their_grants_alone() {
     let node = Node::new();
-    let (mut wrong, mut tried) = (Vec::new(), 0);
+    let mut wrong = Vec::new();
+    let mut tried = 0;
     for (n, (call, args, lacks, other)) in values().into_iter().enumerate() {
         // Two writes also read: `docs.set` edits what differs, and `expiring.increment` returns the total.
         let (lacks_first, enough) = match call.as_str() {

@@ -223,7 +223,8 @@ async fn a_trap_and_a_client_that_leaves_let_go_of_the_text() {
             json!([["begin", "waits"], ["docs.insert", "t", "text", 4, " waited"], ["until", "never"]]),
         ),
     ] {
-        let (mut client, body) = (Client::connect(server.addr()).await, calls(&turn).to_string());
+        let mut client = Client::connect(server.addr()).await;
+        let body = calls(&turn).to_string();
         client
             .send(format!("POST / HTTP/1.1\r\nhost: test\r\ncontent-length: {}\r\n\r\n{body}", body.len()))
             .await;
@@ -345,7 +346,8 @@ fn letters() -> String {
 
 #[tokio::test]
 async fn a_turn_whose_last_edit_takes_more_memory_than_there_is_commits_nothing() {
-    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 24 << 20));
+    let node = Node::new();
+    let engine = engine_with(|config| config.max_memory = 24 << 20);
     let module = load_with(&engine, Guest::Families, "texts-memory", FAMILIES, Default::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
     let turn = json!([["docs.insert", "u", "text", 0, "a"], ["docs.apply-update", "t", {"hex": letters()}]]);
@@ -355,7 +357,8 @@ async fn a_turn_whose_last_edit_takes_more_memory_than_there_is_commits_nothing(
 
 #[tokio::test]
 async fn a_guest_that_rolls_back_after_an_edit_without_memory_goes_on() {
-    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 24 << 20));
+    let node = Node::new();
+    let engine = engine_with(|config| config.max_memory = 24 << 20);
     let policy = "[capabilities]\ncounters = [\"*\"]\ndocs = [\"*\"]\nnetwork.serve = true\n";
     let module = load_with(&engine, Guest::Turns, "texts-rollback", policy, Default::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;

@@ -36,7 +36,8 @@ async fn counted(node: &mut Node, what: &str, times: u64) {
 #[tokio::test]
 async fn a_message_leaves_with_its_turn_or_not_at_all_and_reaches_who_subscribed() {
     let mut node = Node::new();
-    let (own, mut outgoing) = (node.replica.node(), node.bus.outgoing());
+    let own = node.replica.node();
+    let mut outgoing = node.bus.outgoing();
     let loaded = module("events-turns", true, None);
     let module = start(&node, loaded.clone()).await.unwrap();
     for (what, topic) in
@@ -73,7 +74,8 @@ async fn a_handler_is_failing_from_its_third_failure_until_it_succeeds() {
 
 #[tokio::test]
 async fn a_handler_gets_the_memory_of_its_modules_stalled_request() {
-    let (mut node, engine) = (Node::new(), engine_with(|config| config.max_memory = 256 << 20));
+    let mut node = Node::new();
+    let engine = engine_with(|config| config.max_memory = 256 << 20);
     let web = load_with(&engine, Guest::Web, "events-memory", OPEN, ModuleOptions::default());
     let server = serve_on(engine.clone(), &node, vec![web.clone()], |_| {}).await;
     let mut job = Client::connect(server.addr()).await;
@@ -111,7 +113,8 @@ async fn what_cannot_be_published_is_refused_with_the_reason() {
 
 #[tokio::test]
 async fn messages_that_find_no_room_are_counted() {
-    let (mut node, loaded) = (Node::new(), module("events-overflow", true, None));
+    let mut node = Node::new();
+    let loaded = module("events-overflow", true, None);
     let module = start(&node, loaded.clone()).await.unwrap();
     // The handler shares this thread.
     (0..100).for_each(|_| order(&node, "fail", &"x".repeat(60_000)));

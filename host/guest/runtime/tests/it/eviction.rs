@@ -15,7 +15,8 @@ async fn clients_that_keep_guests_waiting_give_way_to_others() {
     let engine = new_engine(10);
     let module = load_with(&engine, Guest::Web, "limits-waiting", OPEN, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
-    let (mut deaf, mut trickling) = (Vec::new(), Vec::new());
+    let mut deaf = Vec::new();
+    let mut trickling = Vec::new();
     for _ in 0..10 {
         let mut client = Client::connect(server.addr()).await;
         client.request("GET", "/bytes?60000000").await;
@@ -43,7 +44,8 @@ async fn guests_that_fill_a_module_while_they_wait_for_a_lock_give_way_to_its_ho
 }
 
 async fn holder_of_a_full_module(target: &str) {
-    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 48 << 20));
+    let node = Node::new();
+    let engine = engine_with(|config| config.max_memory = 48 << 20);
     let module = load_with(
         &engine,
         Guest::Turns,
@@ -66,7 +68,8 @@ async fn holder_of_a_full_module(target: &str) {
 
 #[tokio::test]
 async fn a_module_that_is_full_of_event_streams_can_be_reloaded() {
-    let (node, engine) = (Node::new(), new_engine(10));
+    let node = Node::new();
+    let engine = new_engine(10);
     let old = load_with(&engine, Guest::Web, "limits-reload", OPEN, ModuleOptions::default());
     let server = serve_on(engine.clone(), &node, vec![old.clone()], |_| {}).await;
     let mut streams = Vec::new();
@@ -88,7 +91,8 @@ async fn event_streams_leave_memory_for_a_request_that_grows() {
     let engine = engine_with(|config| config.max_memory = 128 << 20);
     let module = load_with(&engine, Guest::Web, "limits-growth", OPEN, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
-    let (mut clients, mut statuses) = (Vec::new(), Vec::new());
+    let mut clients = Vec::new();
+    let mut statuses = Vec::new();
     for streams in [100, 10] {
         for _ in 0..streams {
             let mut client = Client::connect(server.addr()).await;
@@ -142,7 +146,8 @@ async fn guests_that_go_on_after_their_answer_give_way_to_requests_of_their_modu
 
 #[tokio::test]
 async fn whatever_a_module_is_short_of_its_stalled_requests_give_way() {
-    let (node, hour) = (Node::new(), Duration::from_secs(3600));
+    let node = Node::new();
+    let hour = Duration::from_secs(3600);
     let gives_way = async |stalled: &str, count: usize, wanted: &str| {
         let engine = engine_with(|config| (config.max_memory, config.max_instances) = (100 << 20, 10));
         let module = load_with(&engine, Guest::Web, "limits-stalled", OPEN, ModuleOptions::default());
@@ -167,7 +172,8 @@ async fn whatever_a_module_is_short_of_its_stalled_requests_give_way() {
 
 #[tokio::test]
 async fn an_upload_cuts_none_that_moves_and_waits_for_none_that_is_silent() {
-    let (node, engine) = (Node::new(), new_engine(5));
+    let node = Node::new();
+    let engine = new_engine(5);
     let module = load_with(&engine, Guest::Web, "limits-uploads", OPEN, ModuleOptions::default());
     let hour = Duration::from_secs(3600);
     let server = serve_on(engine, &node, vec![module], |c| (c.timeout, c.slow_timeout) = (hour, hour)).await;
@@ -176,7 +182,8 @@ async fn an_upload_cuts_none_that_moves_and_waits_for_none_that_is_silent() {
         client.begin("POST", "/request").await;
         client
     };
-    let (mut moving, mut late) = ([begin().await, begin().await, begin().await, begin().await], Vec::new());
+    let mut moving = [begin().await, begin().await, begin().await, begin().await];
+    let mut late = Vec::new();
     for tenth in 0..30 {
         for client in &mut moving {
             client.send(format!("1000\r\n{}\r\n", "x".repeat(0x1000))).await;

@@ -155,7 +155,8 @@ async fn read_unsynced(
     node.write(|draft| draft.counter_increment(&key("a"), 1).unwrap()).await;
     assert_eq!(node.counter("a"), 2, "readers see it at once");
     let held = Arc::new(AtomicBool::new(true));
-    let (addr, early) = (server.addr(), held.clone());
+    let addr = server.addr();
+    let early = held.clone();
     let answer = tokio::spawn(async move {
         let answer = get(addr, "/read").await;
         (answer.status(), answer.text(), early.load(Ordering::SeqCst))

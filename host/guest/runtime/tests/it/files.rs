@@ -48,7 +48,8 @@ fn header<'a>(answer: &'a Answer, name: &str) -> &'a str {
 
 #[tokio::test]
 async fn a_file_comes_before_the_module_and_takes_no_instance() {
-    let (node, folder) = (Node::new(), folder());
+    let node = Node::new();
+    let folder = folder();
     let server = web(&node, "files", folder.path()).await;
     for (path, kind, text) in [
         ("/", "text/html; charset=utf-8", "<h1>hello</h1>"),
@@ -71,7 +72,8 @@ async fn a_file_comes_before_the_module_and_takes_no_instance() {
 
 #[tokio::test]
 async fn nothing_else_of_the_machine_is_served() {
-    let (node, folder) = (Node::new(), folder());
+    let node = Node::new();
+    let folder = folder();
     let public = folder.path().join("public");
     let link = |to: &Path, name: &str| numax_os::files::symlink(to, public.join(name)).unwrap();
     link(&folder.path().join("secret"), "link");
@@ -107,7 +109,8 @@ async fn nothing_else_of_the_machine_is_served() {
 
 #[tokio::test]
 async fn browsers_keep_files_and_ask_for_parts() {
-    let (node, folder) = (Node::new(), folder());
+    let node = Node::new();
+    let folder = folder();
     let server = web(&node, "files-parts", folder.path()).await;
     let addr = server.addr();
     let ask = |method, headers: String| async move { ask(addr, method, "/digits.txt", &headers).await };
@@ -152,7 +155,8 @@ async fn browsers_keep_files_and_ask_for_parts() {
 
 #[tokio::test]
 async fn large_files_come_whole_or_are_cut_off() {
-    let (node, folder) = (Node::new(), folder());
+    let node = Node::new();
+    let folder = folder();
     let server = web(&node, "files-large", folder.path()).await;
     let large = folder.path().join("web.public/large");
     let bytes: Vec<u8> = (0..=250).cycle().take(20 << 20).collect();
@@ -188,7 +192,9 @@ async fn large_files_come_whole_or_are_cut_off() {
 
 #[tokio::test]
 async fn files_need_no_place_among_the_instances() {
-    let (node, folder, engine) = (Node::new(), folder(), new_engine(1));
+    let node = Node::new();
+    let folder = folder();
+    let engine = new_engine(1);
     let module = module(&engine, "files-places", folder.path());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
     let mut held = Client::connect(server.addr()).await;
@@ -200,7 +206,8 @@ async fn files_need_no_place_among_the_instances() {
 
 #[tokio::test]
 async fn a_download_resumes_only_if_its_version_matches() {
-    let (node, folder) = (Node::new(), folder());
+    let node = Node::new();
+    let folder = folder();
     let server = web(&node, "files-if-match", folder.path()).await;
     let whole = get(server.addr(), "/digits.txt").await;
     let tag = header(&whole, "etag");
@@ -219,7 +226,8 @@ async fn a_download_resumes_only_if_its_version_matches() {
 
 #[tokio::test]
 async fn media_and_feeds_have_their_content_types() {
-    let (node, folder) = (Node::new(), folder());
+    let node = Node::new();
+    let folder = folder();
     let server = web(&node, "files-types", folder.path()).await;
     for (name, kind) in [
         ("a.vtt", "text/vtt; charset=utf-8"),

@@ -28,7 +28,8 @@ fn folders() -> (TempDir, String) {
 
 #[tokio::test]
 async fn files_are_read_and_written_inside_of_their_folders_only() {
-    let (node, (root, grants)) = (Node::new(), folders());
+    let node = Node::new();
+    let (root, grants) = folders();
     let at = |name: &str| root.path().join(name);
     for (link, to) in [("rw/absolute", at("secret")), ("rw/up", "..".into()), ("rw/inside", "file".into())] {
         numax_os::files::symlink(to, at(link)).unwrap();
@@ -58,12 +59,14 @@ async fn files_are_read_and_written_inside_of_their_folders_only() {
 
 #[tokio::test]
 async fn folders_are_nested_only_so_deep_by_making_or_by_moving() {
-    let (node, (root, grants)) = (Node::new(), folders());
+    let node = Node::new();
+    let (root, grants) = folders();
     let server = outside(&node, "folders-deep", &grants).await;
     let above = root.path().canonicalize().unwrap().join("rw").components().count() - 1;
     let deep = |levels: usize| "/d".repeat(levels - above);
     fs::create_dir_all(format!("{}/rw{}", root.path().display(), deep(95))).unwrap();
-    let (last, beyond) = (deep(96), deep(97));
+    let last = deep(96);
+    let beyond = deep(97);
     for (steps, result) in [
         (format!("folder /rw{last}\nrename /rw/file /rw{last}/file\nread /rw{last}/file"), "content"),
         (format!("folder /rw{beyond}"), "InvalidFilename"),
@@ -79,7 +82,8 @@ async fn folders_are_nested_only_so_deep_by_making_or_by_moving() {
 
 #[tokio::test]
 async fn reading_a_file_under_a_lock_stops_the_guest() {
-    let (node, (_root, grants)) = (Node::new(), folders());
+    let node = Node::new();
+    let (_root, grants) = folders();
     let server = outside(&node, "folders-lock", &grants).await;
     assert_eq!(does(&server, "read /ro/file\nlock").await, "ok");
     does(&server, "lock\ncount\nread /ro/file").await;
@@ -99,8 +103,9 @@ async fn no_file_changes_before_the_batch_is_durable() {
 
 #[tokio::test]
 async fn streams_that_outlive_their_descriptors_count_as_open_files() {
-    let (node, (_root, grants), engine) =
-        (Node::new(), folders(), engine_with(|config| config.max_open = 10));
+    let node = Node::new();
+    let (_root, grants) = folders();
+    let engine = engine_with(|config| config.max_open = 10);
     let policy = format!("{OPEN}{grants}");
     let module = load_with(&engine, Guest::Outside, "folders-open", &policy, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
@@ -113,7 +118,8 @@ async fn streams_that_outlive_their_descriptors_count_as_open_files() {
 
 #[tokio::test]
 async fn folders_count_from_the_policy_or_from_its_project() {
-    let (node, (root, _)) = (Node::new(), folders());
+    let node = Node::new();
+    let (root, _) = folders();
     let load = |file: &str, first: &str| {
         let file = root.path().join(file);
         fs::write(&file, format!("{first}{OPEN}fs = [{{ host = 'ro', guest = '/' }}]")).unwrap();
@@ -129,7 +135,8 @@ async fn folders_count_from_the_policy_or_from_its_project() {
 
 #[tokio::test]
 async fn within_the_reserve_of_a_disk_files_are_read_and_removed_and_do_not_grow() {
-    let (node, (_root, grants)) = (Node::new(), folders());
+    let node = Node::new();
+    let (_root, grants) = folders();
     let engine = engine_with(|config| config.disk_reserve = Some(u64::MAX));
     let policy = format!("{OPEN}{grants}");
     let module = load_with(&engine, Guest::Outside, "folders-full", &policy, ModuleOptions::default());
@@ -146,7 +153,8 @@ async fn within_the_reserve_of_a_disk_files_are_read_and_removed_and_do_not_grow
 #[tokio::test]
 async fn a_reader_opens_nothing_more_while_it_keeps_the_room_of_writers_in_removed_files() {
     for (reserve, result) in [(0, "content"), (u64::MAX, "StorageFull")] {
-        let (node, (root, grants)) = (Node::new(), folders());
+        let node = Node::new();
+        let (root, grants) = folders();
         // Random, or a file system that compresses would find it small.
         let large: Vec<u8> = rand::random_iter().take(9 << 20).collect();
         fs::write(root.path().join("rw/large"), large).unwrap();

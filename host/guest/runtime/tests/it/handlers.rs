@@ -144,7 +144,8 @@ async fn events_need_their_grants() {
 
 #[tokio::test]
 async fn changes_from_here_and_from_elsewhere_come_in_their_order() {
-    let (mut node, mut other) = (Node::new(), Elsewhere::new());
+    let mut node = Node::new();
+    let mut other = Elsewhere::new();
     let module = start(&node, reactor("handlers-changes", &[("WATCH", "w:*")])).await.unwrap();
     touch(&node, "w:1").await;
     other.write(&node, |d| d.set_add(&key("w:2"), Bytes::from_static(b"x")).unwrap()).await;
@@ -367,7 +368,8 @@ async fn a_burst_of_changes_beyond_the_rate_of_writes_loses_none() {
 
 #[tokio::test]
 async fn a_change_that_wants_more_memory_than_the_node_has_does_not_hold_up_the_others_for_ever() {
-    let (mut node, engine) = (Node::new(), engine_with(|config| config.max_memory = 32 << 20));
+    let mut node = Node::new();
+    let engine = engine_with(|config| config.max_memory = 32 << 20);
     let _module = watching(&node, engine, "handlers-large", "").await;
     touch(&node, "w:grow").await;
     touch(&node, "w:next").await;
@@ -382,7 +384,8 @@ async fn a_change_that_wants_more_memory_than_the_node_has_does_not_hold_up_the_
 
 #[tokio::test]
 async fn a_change_comes_more_often_if_its_handler_found_no_socket() {
-    let (mut node, engine) = (Node::new(), engine_with(|config| config.max_open = 10));
+    let mut node = Node::new();
+    let engine = engine_with(|config| config.max_open = 10);
     let module = watching(&node, engine, "handlers-sockets", "network.tcp = ['127.0.0.1:9']").await;
     touch(&node, "w:sockets").await;
     assert_eq!(notes(&mut node, 2).await, ["1 init", "6 counters w:sockets local"]);

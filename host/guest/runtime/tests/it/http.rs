@@ -526,7 +526,8 @@ async fn a_request_names_one_host() {
 
 #[tokio::test]
 async fn a_client_that_closes_its_sending_side_gets_its_answers_and_then_the_end() {
-    let (node, hour) = (Node::new(), Duration::from_secs(3600));
+    let node = Node::new();
+    let hour = Duration::from_secs(3600);
     let module = load(Guest::Web, "http-half-closed", OPEN);
     let server = serve_with(&node, vec![module], |c| (c.linger, c.slow_timeout) = (hour, hour)).await;
     for targets in [&["/visit"][..], &["/visit", "/bytes?3000000"]] {
@@ -585,11 +586,13 @@ async fn a_500_has_the_id_under_which_the_log_has_the_stack() {
 
 #[tokio::test]
 async fn a_request_that_names_a_batch_sees_it_or_is_told_that_it_has_not_come() {
-    let (mut here, there) = (Node::new(), Node::elsewhere());
+    let mut here = Node::new();
+    let there = Node::elsewhere();
     for node in [&here, &there] {
         node.bus.set_cluster_secret([7; 32]);
     }
-    let (first, next) = (web(&here, "http-here").await, web(&there, "http-there").await);
+    let first = web(&here, "http-here").await;
+    let next = web(&there, "http-there").await;
     for visits in 1..=2 {
         let head = get(first.addr(), "/visit").await.head;
         let named = match visits {
@@ -694,7 +697,8 @@ async fn an_endless_answer_outlasts_reloads_but_not_the_loss_of_a_grant() {
 
 #[tokio::test]
 async fn endless_answers_keep_only_a_few_versions() {
-    let (node, mut clients) = (Node::new(), Vec::new());
+    let node = Node::new();
+    let mut clients = Vec::new();
     let server = web(&node, "http-versions").await;
     for pause in [0, 0, 0, 3] {
         let mut client = Client::connect(server.addr()).await;

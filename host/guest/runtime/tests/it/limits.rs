@@ -338,7 +338,8 @@ async fn writes_over_the_quota_are_told_to_wait() {
 
 #[tokio::test]
 async fn an_answer_that_is_left_with_the_system_keeps_its_connection_until_it_is_taken_or_reset() {
-    let (node, module) = (Node::new(), load(Guest::Web, "limits-leftovers", OPEN));
+    let node = Node::new();
+    let module = load(Guest::Web, "limits-leftovers", OPEN);
     let ask = async |server: &Server| {
         let socket = TcpSocket::new_v4().unwrap();
         socket.set_recv_buffer_size(4096).unwrap();

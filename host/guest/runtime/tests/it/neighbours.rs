@@ -30,8 +30,8 @@ async fn served(server: &Server, host: usize, path: &str) -> Option<Client> {
 #[tokio::test]
 async fn within_its_guarantee_a_module_loses_no_event_stream_to_a_neighbour() {
     let node = Node::new();
-    let ((server, modules), mut clients) =
-        (with_guarantees(&node, &[Some(70), None, None]).await, Vec::new());
+    let (server, modules) = with_guarantees(&node, &[Some(70), None, None]).await;
+    let mut clients = Vec::new();
     for host in [[0; 40], [1; 40], [2; 40]].concat() {
         clients.push(served(&server, host, "/events").await);
     }
@@ -42,7 +42,8 @@ async fn within_its_guarantee_a_module_loses_no_event_stream_to_a_neighbour() {
 #[tokio::test]
 async fn within_its_guarantee_a_module_waits_for_no_neighbour() {
     let node = Node::new();
-    let ((server, modules), mut clients) = (with_guarantees(&node, &[None; 4]).await, Vec::new());
+    let (server, modules) = with_guarantees(&node, &[None; 4]).await;
+    let mut clients = Vec::new();
     for host in 1..4 {
         while let Some(client) = served(&server, host, "/stall").await {
             clients.push(client);

@@ -218,7 +218,8 @@ impl Node {
         logs::start();
         let mut config = ReplicaConfig::new("", NodeId([1; 32]));
         change(&mut config);
-        let (faults, hold) = (Faults::default(), Arc::<Hold>::default());
+        let faults = Faults::default();
+        let hold = Arc::<Hold>::default();
         let disk: Arc<dyn Disk> = Arc::new(MemDisk::with_faults(faults.clone()));
         (Node::on(config, Arc::new(Held(disk, hold.clone())), &faults), faults, hold)
     }
@@ -234,7 +235,8 @@ impl Node {
             state: PeerState::Suspect,
             rtt: None,
         };
-        let (feed, bus) = (replica.applied(), Bus::default());
+        let feed = replica.applied();
+        let bus = Bus::default();
         bus.set_peer(neighbour);
         let disk = Arc::new(AtomicU64::new(1 << 40));
         Node {
@@ -349,7 +351,8 @@ pub struct Elsewhere(Core);
 
 impl Elsewhere {
     pub fn new() -> Elsewhere {
-        let (disk, rows) = (Arc::new(MemDisk::new()), Arc::new(MemGenerations::new()));
+        let disk = Arc::new(MemDisk::new());
+        let rows = Arc::new(MemGenerations::new());
         Elsewhere(Core::open(CoreConfig::new(NodeId([2; 32])), disk, rows, 1_700_000_000_000).unwrap())
     }
 

@@ -20,7 +20,8 @@ fn both(name: &str, upstream: &TcpListener) -> [Module; 2] {
 
 /// Sends `response` to the next request, and returns its request line.
 async fn reply(listener: &TcpListener, response: &str) -> String {
-    let (mut stream, mut head) = (soon("a connection", listener.accept()).await.unwrap().0, String::new());
+    let mut stream = soon("a connection", listener.accept()).await.unwrap().0;
+    let mut head = String::new();
     while !head.ends_with("\r\n\r\n") {
         head.push(soon("a head", stream.read_u8()).await.unwrap().into());
     }
@@ -31,7 +32,8 @@ async fn reply(listener: &TcpListener, response: &str) -> String {
 /// The body of a response over HTTP/2, and the status in its last frame, where a gRPC client looks for it.
 async fn grpc_call(server: &Server, path: &str) -> (String, Option<String>) {
     let (head, mut body) = ask(&connect(server.addr()).await, "POST", path, b"").await.into_parts();
-    let (mut text, mut data_frames) = (String::new(), 0);
+    let mut text = String::new();
+    let mut data_frames = 0;
     while let Some(bytes) = soon("a message", body.data()).await {
         text.push_str(str::from_utf8(&bytes.unwrap()).unwrap());
         data_frames += 1;
@@ -52,7 +54,8 @@ fn a_server_that_was_built_as_a_program_is_a_command_only_if_it_uses_numax() {
 
 #[tokio::test]
 async fn an_empty_path_is_sent_as_a_slash() {
-    let (node, upstream) = (Node::new(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let node = Node::new();
+    let upstream = TcpListener::bind("127.0.0.1:0").await.unwrap();
     for module in both("empty-paths", &upstream) {
         let server = serve(&node, module).await;
         let target = format!("/call-empty-paths?{}", upstream.local_addr().unwrap());
@@ -67,9 +70,11 @@ async fn an_empty_path_is_sent_as_a_slash() {
 
 #[tokio::test]
 async fn a_grpc_status_is_in_the_frame_that_ends_the_response() {
-    let (node, upstream) = (Node::new(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let node = Node::new();
+    let upstream = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let [old, new] = both("grpc-status", &upstream);
-    let (old, new) = (serve(&node, old).await, serve(&node, new).await);
+    let old = serve(&node, old).await;
+    let new = serve(&node, new).await;
     for (server, path, messages) in [
         (&old, "/status-in-head", ""),
         (&old, "/status-in-head-empty-trailers", ""),
@@ -86,7 +91,8 @@ async fn a_grpc_status_is_in_the_frame_that_ends_the_response() {
 
 #[tokio::test]
 async fn a_grpc_status_without_messages_passes_from_a_server_through_a_guest() {
-    let (node, upstream) = (Node::new(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let node = Node::new();
+    let upstream = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let [_, proxy] = both("grpc-proxy", &upstream);
     let server = serve(&node, proxy).await;
     let target = format!("/call-proxy?{}", upstream.local_addr().unwrap());

@@ -34,7 +34,8 @@ fn logged(module: &str, text: &str) {
 
 #[tokio::test]
 async fn a_request_goes_to_a_granted_origin_and_to_no_other() {
-    let (node, port) = (Node::new(), upstream(false, None).await.port());
+    let node = Node::new();
+    let port = upstream(false, None).await.port();
     let grants = format!("network.outbound = ['http://localhost:{port}', 'http://127.0.0.0/8:{port}']");
     let server = outside(&node, "outbound-origin", &grants).await;
     let heard = format!(
@@ -62,7 +63,8 @@ async fn a_request_goes_to_a_granted_origin_and_to_no_other() {
 
 #[tokio::test]
 async fn a_request_leaves_no_handle_behind() {
-    let (node, at) = (Node::new(), upstream(false, None).await);
+    let node = Node::new();
+    let at = upstream(false, None).await;
     let module =
         load(Guest::Outside, "outbound-handles", &format!("{OPEN}network.outbound = ['http://{at}']"));
     let server = serve(&node, module.clone()).await;
@@ -72,7 +74,8 @@ async fn a_request_leaves_no_handle_behind() {
 
 #[tokio::test]
 async fn neither_a_name_nor_the_whole_internet_opens_a_special_address() {
-    let (node, port) = (Node::new(), upstream(false, None).await.port());
+    let node = Node::new();
+    let port = upstream(false, None).await.port();
     let hosts = ["*.test", "0.0.0.0/0", "[::/0]", "127.0.0.2"].map(|host| format!("http://{host}:{port}"));
     let server = outside(&node, "outbound-special", &format!("network.outbound = {hosts:?}")).await;
     for (hosts, error) in [
@@ -91,7 +94,8 @@ async fn neither_a_name_nor_the_whole_internet_opens_a_special_address() {
 
 #[tokio::test]
 async fn a_grant_of_every_public_host_takes_any_name_and_opens_no_special_address() {
-    let (node, port) = (Node::new(), upstream(false, None).await.port());
+    let node = Node::new();
+    let port = upstream(false, None).await.port();
     let grants = format!("network.outbound = ['http://*:{port}']\nnetwork.tcp = ['*:{port}']");
     let server = outside(&node, "outbound-public", &grants).await;
     for (hosts, error) in [
@@ -112,7 +116,8 @@ async fn a_grant_of_every_public_host_takes_any_name_and_opens_no_special_addres
 #[tokio::test]
 async fn the_address_that_was_checked_is_connected_and_a_redirect_is_not_followed() {
     let moved = "HTTP/1.1 307 x\r\nlocation: http://169.254.169.254/\r\ncontent-length: 0\r\n\r\n";
-    let (node, at) = (Node::new(), upstream(false, Some(moved)).await);
+    let node = Node::new();
+    let at = upstream(false, Some(moved)).await;
     let url = format!("http://changes.test:{}", at.port());
     let server =
         outside(&node, "outbound-changes", &format!("network.outbound = ['{url}', 'http://{at}']")).await;
@@ -142,7 +147,8 @@ async fn a_name_is_not_looked_up_for_each_request_and_a_flood_of_names_waits() {
 
 #[tokio::test]
 async fn https_wants_a_certificate_for_the_name() {
-    let (node, port) = (Node::new(), upstream(true, None).await.port());
+    let node = Node::new();
+    let port = upstream(true, None).await.port();
     let grants = format!("network.outbound = ['https://*.test:{port}', 'https://127.0.0.1:{port}']");
     let server = outside(&node, "outbound-tls", &grants).await;
     let answer = does(&server, format!("http https://api.test:{port}")).await;
@@ -187,7 +193,9 @@ async fn sockets_are_limited_in_number_and_in_their_time_to_connect() {
     // A listener whose queue is full says nothing to those who come.
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
-    let (at, _listener, mut queue) = (socket.local_addr().unwrap(), socket.listen(1).unwrap(), Vec::new());
+    let at = socket.local_addr().unwrap();
+    let _listener = socket.listen(1).unwrap();
+    let mut queue = Vec::new();
     while let Ok(stream) = tokio::time::timeout(Duration::from_millis(100), TcpStream::connect(at)).await {
         queue.push(stream.unwrap());
     }
@@ -205,7 +213,8 @@ async fn sockets_are_limited_in_number_and_in_their_time_to_connect() {
 
 #[tokio::test]
 async fn sockets_reach_what_is_granted_and_do_not_listen() {
-    let (node, at) = (Node::new(), upstream(false, Some("pong")).await);
+    let node = Node::new();
+    let at = upstream(false, Some("pong")).await;
     let grants =
         format!("network.tcp = ['{at}']\nnetwork.udp = ['both.test:9']\nnetwork.resolve = ['api.test']");
     let server = outside(&node, "outbound-sockets", &grants).await;
@@ -232,7 +241,8 @@ async fn sockets_reach_what_is_granted_and_do_not_listen() {
 
 #[tokio::test]
 async fn a_socket_gets_no_larger_buffers_than_it_counts_as() {
-    let (node, policy) = (Node::new(), "network.tcp = ['127.0.0.1:9']\nnetwork.udp = ['127.0.0.1:9']");
+    let node = Node::new();
+    let policy = "network.tcp = ['127.0.0.1:9']\nnetwork.udp = ['127.0.0.1:9']";
     let server = outside(&node, "outbound-buffers", policy).await;
     assert_eq!(does(&server, "buffers").await, (128 << 10).to_string());
 }
@@ -240,7 +250,9 @@ async fn a_socket_gets_no_larger_buffers_than_it_counts_as() {
 #[tokio::test]
 async fn datagrams_of_strangers_do_not_arrive() {
     let bind = async || UdpSocket::bind("127.0.0.1:0").await.unwrap();
-    let (node, granted, stranger) = (Node::new(), bind().await, bind().await);
+    let node = Node::new();
+    let granted = bind().await;
+    let stranger = bind().await;
     let at = granted.local_addr().unwrap();
     let server = outside(&node, "outbound-udp", &format!("network.udp = ['{at}']")).await;
     tokio::spawn(async move {
@@ -255,7 +267,8 @@ async fn datagrams_of_strangers_do_not_arrive() {
 async fn nothing_leaves_before_its_batch_is_durable() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
-    let (tcp, udp) = (listener.local_addr().unwrap(), socket.local_addr().unwrap());
+    let tcp = listener.local_addr().unwrap();
+    let udp = socket.local_addr().unwrap();
     let grants = format!(
         "network.tcp = ['{tcp}', 'early.test:1']\nnetwork.udp = ['{udp}']\nnetwork.outbound = ['http://{tcp}']"
     );
@@ -283,13 +296,15 @@ pub async fn lost(grants: &str, steps: &str) {
 
 #[tokio::test]
 async fn abandoned_requests_and_look_ups_do_not_pile_up() {
-    let (node, tasks) = (Node::new(), tokio::runtime::Handle::current().metrics());
+    let node = Node::new();
+    let tasks = tokio::runtime::Handle::current().metrics();
     let module =
         load(Guest::Outside, "outbound-abandoned", &format!("{OPEN}network.resolve = ['localhost']"));
     let script = HttpScript::new(&Runtime::new(crate::node::engine(), node.backend()), &[module]).unwrap();
     for steps in ["abandon requests", "abandon localhost"] {
         let request = http::Request::post("http://test/").body(steps.into()).unwrap();
-        let (mut answer, mut most) = (std::pin::pin!(script.answer(request)), 0);
+        let mut answer = std::pin::pin!(script.answer(request));
+        let mut most = 0;
         let answer = std::future::poll_fn(|cx| {
             let polled = answer.as_mut().poll(cx);
             most = most.max(tasks.num_alive_tasks());
@@ -302,7 +317,8 @@ async fn abandoned_requests_and_look_ups_do_not_pile_up() {
 
 #[tokio::test]
 async fn a_request_takes_some_interim_answers_and_no_flood_of_them() {
-    let (node, listener) = (Node::new(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let node = Node::new();
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let at = listener.local_addr().unwrap();
     std::thread::spawn(move || {
         for hints in [3, 10_000] {
@@ -324,7 +340,8 @@ async fn a_request_takes_some_interim_answers_and_no_flood_of_them() {
 
 #[tokio::test]
 async fn a_server_that_does_not_read_keeps_no_lock() {
-    let (node, deaf) = (Node::new(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let node = Node::new();
+    let deaf = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let at = deaf.local_addr().unwrap();
     let server = outside(&node, "outbound-clogged", &format!("network.tcp = ['{at}']")).await;
     does(&server, format!("clog {}", at.port())).await;
@@ -337,9 +354,11 @@ async fn a_closed_connection_keeps_its_room_while_the_system_holds_its_bytes() {
     if !std::path::Path::new("/proc/net/netlink").exists() {
         return numax_testing::skip("this kernel has no netlink");
     }
-    let (node, deaf) = (Node::new(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let node = Node::new();
+    let deaf = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     socket2::SockRef::from(&deaf).set_recv_buffer_size(1).unwrap();
-    let (at, engine) = (deaf.local_addr().unwrap(), engine_with(|config| config.max_open = 10));
+    let at = deaf.local_addr().unwrap();
+    let engine = engine_with(|config| config.max_open = 10);
     let policy = format!("{OPEN}network.tcp = ['{at}']");
     let module = load_with(&engine, Guest::Outside, "outbound-unsent", &policy, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
@@ -350,10 +369,14 @@ async fn a_closed_connection_keeps_its_room_while_the_system_holds_its_bytes() {
 
 #[tokio::test]
 async fn whatever_a_module_sends_waits_for_its_quota() {
-    let (node, tls, tcp) = (Node::new(), upstream(true, None).await, upstream(false, Some("pong")).await);
-    let (speaker, udp) =
-        (TcpListener::bind("127.0.0.1:0").await.unwrap(), UdpSocket::bind("127.0.0.1:0").await.unwrap());
-    let (speaks, echoes, port) = (speaker.local_addr().unwrap(), udp.local_addr().unwrap(), tls.port());
+    let node = Node::new();
+    let tls = upstream(true, None).await;
+    let tcp = upstream(false, Some("pong")).await;
+    let speaker = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let udp = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    let speaks = speaker.local_addr().unwrap();
+    let echoes = udp.local_addr().unwrap();
+    let port = tls.port();
     tokio::spawn(async move { udp.send_to(b"pong", udp.recv_from(&mut [0; 9]).await?.1).await });
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = speaker.accept().await {

@@ -44,7 +44,8 @@ async fn hashing_counts_as_cpu_time() {
 
 #[tokio::test]
 async fn a_hash_needs_memory_of_the_modules_share() {
-    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 20 << 20));
+    let node = Node::new();
+    let engine = engine_with(|config| config.max_memory = 20 << 20);
     let module = load_with(&engine, Guest::Families, "passwords-memory", FAMILIES, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
     let answers =

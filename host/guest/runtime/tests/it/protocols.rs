@@ -105,7 +105,8 @@ async fn a_client_can_send_one_window_ahead_on_each_of_a_hundred_streams() {
     let mut client = connect(server.addr()).await;
     let request = Request::post("http://test/stall").body(()).unwrap();
     let (answer, mut body) = client.send_request(request, false).unwrap();
-    let (_answer, mut sent) = (soon("an answer", answer).await.unwrap(), 0);
+    let _answer = soon("an answer", answer).await.unwrap();
+    let mut sent = 0;
     for _ in 0..5 {
         body.reserve_capacity(1 << 20);
         sent += body.capacity();
@@ -195,7 +196,8 @@ async fn a_stream_waits_its_turn_for_as_long_as_others_of_its_connection_move() 
 
 #[tokio::test]
 async fn an_upload_waits_its_turn_while_others_of_its_connection_move_but_not_for_ever() {
-    let (node, module) = (Node::new(), load(Guest::Web, "h2-uploads", OPEN));
+    let node = Node::new();
+    let module = load(Guest::Web, "h2-uploads", OPEN);
     let settings = |c: &mut HttpConfig| {
         (c.slow_timeout, c.timeout) = (Duration::from_secs(2), Duration::from_secs(6));
         c.first_body = 1024;
@@ -246,10 +248,10 @@ async fn a_page_with_more_parts_than_places_waits_for_its_line() {
     let node = Node::new();
     let server =
         serve_with(&node, vec![load(Guest::Web, "h2-gallery", OPEN)], |c| c.max_connections = 128).await;
-    let (stream, (near, far)) =
-        (TcpStream::connect(server.addr()).await.unwrap(), tokio::io::duplex(64 << 10));
-    let ((mut answers, mut to_server), (mut requests, mut to_client)) =
-        (stream.into_split(), tokio::io::split(far));
+    let stream = TcpStream::connect(server.addr()).await.unwrap();
+    let (near, far) = tokio::io::duplex(64 << 10);
+    let (mut answers, mut to_server) = stream.into_split();
+    let (mut requests, mut to_client) = tokio::io::split(far);
     tokio::spawn(async move { tokio::io::copy(&mut requests, &mut to_server).await });
     tokio::spawn(async move {
         // Longer than a request looks for a place.
@@ -290,7 +292,8 @@ async fn secure(
 
 #[tokio::test]
 async fn a_certificate_is_renewed_when_both_of_its_files_are() {
-    let (node, folder) = (Node::new(), tempfile::tempdir().unwrap());
+    let node = Node::new();
+    let folder = tempfile::tempdir().unwrap();
     let files = TlsFiles { cert: folder.path().join("renewed.pem"), key: folder.path().join("renewed.key") };
     let [old, new] = [(); 2].map(|()| rcgen::generate_simple_self_signed(["test".to_owned()]).unwrap());
     std::fs::write(&files.cert, old.cert.pem()).unwrap();
@@ -316,8 +319,8 @@ async fn a_certificate_is_renewed_when_both_of_its_files_are() {
     soon("the renewal", logged("reloaded the HTTPS certificate")).await;
     secure(server.addr(), &old.cert, "h2").await.unwrap_err();
 
-    let (mut stream, mut answer) =
-        (secure(server.addr(), &new.cert, "http/1.1").await.unwrap(), String::new());
+    let mut stream = secure(server.addr(), &new.cert, "http/1.1").await.unwrap();
+    let mut answer = String::new();
     stream.write_all(b"GET /request HTTP/1.1\r\nhost: test\r\nconnection: close\r\n\r\n").await.unwrap();
     stream.read_to_string(&mut answer).await.unwrap();
     for answer in [answer, text(ask(&client, "GET", "/request", b"").await).await.unwrap()] {
@@ -356,7 +359,8 @@ async fn a_request_that_is_answered_before_its_body_is_read_is_the_last_of_its_c
 
 #[tokio::test]
 async fn an_upload_that_moves_has_its_time_again_and_one_that_trickles_has_not() {
-    let (node, module) = (Node::new(), load(Guest::Web, "h2-long-upload", OPEN));
+    let node = Node::new();
+    let module = load(Guest::Web, "h2-long-upload", OPEN);
     let server = serve_with(&node, vec![module], |config| config.timeout = Duration::from_secs(2)).await;
     let client = connect(server.addr()).await;
     let upload = async |bytes| {

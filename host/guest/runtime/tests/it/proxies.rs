@@ -40,7 +40,8 @@ async fn forwarded_headers_apply_only_from_a_trusted_proxy() {
 
 #[tokio::test]
 async fn the_forwarded_host_selects_the_module_and_must_be_valid() {
-    let (node, policy) = (Node::new(), policy(OPEN).on_hosts(&["shop.test".to_owned()]));
+    let node = Node::new();
+    let policy = policy(OPEN).on_hosts(&["shop.test".to_owned()]);
     let module = Module::load(&engine(), Guest::Web.path(), policy, ModuleOptions::default()).unwrap();
     let server = trusting(&node, module, &["127.0.0.1/32"]).await;
     for (host, status) in [("shop.test:8443", 200), ("other.test", 404), ("shop.test:a@b", 400)] {
@@ -69,10 +70,12 @@ async fn the_access_log_has_one_line_for_each_request_and_no_query() {
 
 #[tokio::test]
 async fn an_idle_connection_outlasts_the_slow_timeout_but_partial_headers_do_not() {
-    let (node, module) = (Node::new(), load(Guest::Web, "proxy-idle", OPEN));
+    let node = Node::new();
+    let module = load(Guest::Web, "proxy-idle", OPEN);
     let server =
         serve_with(&node, vec![module], |c| (c.slow_timeout, c.keep_alive_timeout) = (SHORT, HOUR)).await;
-    let (mut http1, http2) = (Client::connect(server.addr()).await, protocols::connect(server.addr()).await);
+    let mut http1 = Client::connect(server.addr()).await;
+    let http2 = protocols::connect(server.addr()).await;
     for pause in [Duration::ZERO, 2 * SHORT] {
         tokio::time::sleep(pause).await;
         http1.request("GET", "/instance").await;
@@ -85,10 +88,12 @@ async fn an_idle_connection_outlasts_the_slow_timeout_but_partial_headers_do_not
 
 #[tokio::test]
 async fn the_keep_alive_timeout_closes_idle_connections_and_no_running_request() {
-    let (node, module) = (Node::new(), load(Guest::Web, "proxy-keep-alive", OPEN));
+    let node = Node::new();
+    let module = load(Guest::Web, "proxy-keep-alive", OPEN);
     let server =
         serve_with(&node, vec![module], |c| (c.slow_timeout, c.keep_alive_timeout) = (HOUR, SHORT / 5)).await;
-    let (mut http1, http2) = (Client::connect(server.addr()).await, protocols::connect(server.addr()).await);
+    let mut http1 = Client::connect(server.addr()).await;
+    let http2 = protocols::connect(server.addr()).await;
     http1.request("GET", "/poll?600").await;
     assert_eq!(protocols::ask(&http2, "GET", "/poll?600", b"").await.status(), 200);
     assert_eq!(http1.answer().await.unwrap().status(), 200);

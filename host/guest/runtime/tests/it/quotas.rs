@@ -18,7 +18,8 @@ pub fn standing(module: &Module, quota: Quota) -> QuotaUse {
 
 /// Asks the nine neighbours in turn until it is enough, and gives the p99 of their answers.
 async fn neighbours(server: &Server, enough: impl Fn() -> bool) -> Duration {
-    let (mut client, mut took) = (Client::connect(server.addr()).await, Vec::new());
+    let mut client = Client::connect(server.addr()).await;
+    let mut took = Vec::new();
     while took.len() < 300 || !enough() {
         let start = Instant::now();
         client.request("GET", &format!("/{}", took.len() % 9)).await;
@@ -36,7 +37,8 @@ fn nine() -> Vec<Module> {
 
 /// Prints the neighbours' p99 before an attack and while it is repeated.
 async fn beside(server: &Server, what: &str, mut attack: impl AsyncFnMut()) {
-    let (before, stopped) = (neighbours(server, || true).await, Cell::new(false));
+    let before = neighbours(server, || true).await;
+    let stopped = Cell::new(false);
     let attacks = async {
         loop {
             attack().await;
@@ -53,7 +55,8 @@ async fn beside(server: &Server, what: &str, mut attack: impl AsyncFnMut()) {
 
 #[tokio::test]
 async fn a_malicious_module_is_stopped_beside_nine_that_are_served() {
-    let (node, good) = (Node::new(), nine());
+    let node = Node::new();
+    let good = nine();
     let attacks = [
         // For comparison: what any busy client costs the others on one worker.
         ("/instance", "", None, ""),
@@ -109,7 +112,8 @@ async fn a_malicious_module_is_stopped_beside_nine_that_are_served() {
 
 #[tokio::test]
 async fn an_open_batch_counts_as_memory() {
-    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 6 << 20));
+    let node = Node::new();
+    let engine = engine_with(|config| config.max_memory = 6 << 20);
     let module = load_with(&engine, Guest::Web, "quotas-batch", OPEN, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module.clone()], |_| {}).await;
     get(server.addr(), "/write?100000").await;
@@ -240,9 +244,11 @@ fn command(engine: &Engine, core: &str, instances: usize) -> Module {
 
 /// Runs such a command on a node with ten places.
 async fn run(core: &str, instances: usize, at_once: usize) -> (RunError, Module) {
-    let (node, engine) = (Node::new(), new_engine(10));
+    let node = Node::new();
+    let engine = new_engine(10);
     let module = command(&engine, core, instances);
-    let (runtime, mut runs) = (Runtime::new(engine, node.backend()), tokio::task::JoinSet::new());
+    let runtime = Runtime::new(engine, node.backend());
+    let mut runs = tokio::task::JoinSet::new();
     for (runtime, module) in vec![(runtime, module.clone()); at_once] {
         runs.spawn(async move { runtime.run_command(&module).await });
     }
@@ -253,10 +259,12 @@ async fn run(core: &str, instances: usize, at_once: usize) -> (RunError, Module)
 async fn tables_count_as_memory_and_a_bomb_of_them_is_stopped_beside_nine_that_are_served() {
     let bomb = "(table 1 funcref) (start 0)
         (func (loop (br_if 0 (i32.ne (table.grow (ref.null func) (i32.const 1000)) (i32.const -1)))))";
-    let (node, bomb) = (Node::new(), command(&engine(), bomb, 16));
+    let node = Node::new();
+    let bomb = command(&engine(), bomb, 16);
     let server = serve_with(&node, nine(), |_| {}).await;
     beside(&server, "a table bomb", async || {
-        let (runtime, bomb) = (server.runtime.clone(), bomb.clone());
+        let runtime = server.runtime.clone();
+        let bomb = bomb.clone();
         let ended = tokio::spawn(async move { runtime.run_command(&bomb).await }).await.unwrap();
         assert!(matches!(ended, Err(RunError::Memory { limit: 1 })), "{ended:?}");
     })
@@ -265,7 +273,8 @@ async fn tables_count_as_memory_and_a_bomb_of_them_is_stopped_beside_nine_that_a
 
 #[tokio::test]
 async fn a_trickling_body_is_stopped_beside_nine_that_are_served() {
-    let (node, mut modules) = (Node::new(), nine());
+    let node = Node::new();
+    let mut modules = nine();
     modules.push(load(Guest::Web, "quotas-trickled", OPEN));
     let server = serve_with(&node, modules, |c| c.timeout = Duration::from_millis(300)).await;
     beside(&server, "a trickling body", async || {
@@ -290,7 +299,8 @@ async fn instances_with_two_memories_do_not_empty_the_pool() {
 
 #[tokio::test]
 async fn a_profile_names_the_function_that_burns_the_time() {
-    let (node, folder) = (Node::new(), tempfile::tempdir().unwrap());
+    let node = Node::new();
+    let folder = tempfile::tempdir().unwrap();
     let engine = engine_with(|c| {
         (c.profile_dir, c.call_cpu) = (Some(folder.path().join("new")), Duration::from_millis(30))
     });
@@ -339,7 +349,8 @@ async fn calls_in_a_row_without_a_loop_are_held_to_the_quota() {
             (instance (export "wasi:cli/run@0.2.0") (export "run" (func $run))))"#,
         "local.get 0 i32.const 0 i32.const 8000000 call $has drop ".repeat(3000)
     );
-    let (node, engine) = (Node::new(), new_engine(10));
+    let node = Node::new();
+    let engine = new_engine(10);
     for (name, text) in [("component", component), ("preview 1", preview1), ("legacy", legacy)] {
         let policy = policy("capabilities.random = true\nquotas.cpu_ms_per_run = 20");
         let artifact = Artifact::new(wat::parse_str(text).unwrap(), policy, ModuleOptions::default());
@@ -357,7 +368,8 @@ async fn a_cpu_quota_trap_names_the_function_that_was_running() {
                 (func $endless {body}) (func $outer (export "run") (call $endless)))"#
         );
         let policy = policy("capabilities.time = true\nquotas.cpu_ms_per_run = 8");
-        let (node, engine) = (Node::new(), new_engine(10));
+        let node = Node::new();
+        let engine = new_engine(10);
         let artifact = Artifact::new(wat::parse_str(text).unwrap(), policy, ModuleOptions::default());
         let module = artifact.unwrap().load(&engine).unwrap();
         let error = Runtime::new(engine, node.backend()).run_command(&module).await.unwrap_err();
@@ -370,7 +382,8 @@ async fn what_a_guest_computes_before_it_is_first_interrupted_counts() {
     let text = r#"(module (import "nx" "time_now" (func $now (result i64))) (memory (export "memory") 3000)
         (func (export "run") (memory.fill (i32.const 0) (i32.const 1) (i32.const 196000000)) (drop (call $now))))"#;
     let policy = policy("capabilities.time = true\nquotas.cpu_ms_per_run = 8");
-    let (node, engine) = (Node::new(), new_engine(10));
+    let node = Node::new();
+    let engine = new_engine(10);
     let module =
         Artifact::new(wat::parse_str(text).unwrap(), policy, ModuleOptions::default()).unwrap().load(&engine);
     let ended = Runtime::new(engine, node.backend()).run_command(&module.unwrap()).await;
@@ -386,7 +399,9 @@ async fn a_guest_is_stopped_on_its_way_back_from_a_recursion() {
             (func (export "run") (call $down (i32.const 3000))))"#,
         "(f64.sqrt)".repeat(40_000)
     );
-    let (node, engine, policy) = (Node::new(), new_engine(10), policy("quotas.cpu_ms_per_run = 20"));
+    let node = Node::new();
+    let engine = new_engine(10);
+    let policy = policy("quotas.cpu_ms_per_run = 20");
     let module =
         Artifact::new(wat::parse_str(text).unwrap(), policy, ModuleOptions::default()).unwrap().load(&engine);
     let ended = Runtime::new(engine, node.backend()).run_command(&module.unwrap()).await;
@@ -395,7 +410,8 @@ async fn a_guest_is_stopped_on_its_way_back_from_a_recursion() {
 
 #[tokio::test]
 async fn the_names_of_a_range_count_as_memory_with_their_copies() {
-    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 44 << 20));
+    let node = Node::new();
+    let engine = engine_with(|config| config.max_memory = 44 << 20);
     let module = load_with(&engine, Guest::Families, "quotas-range", FAMILIES, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
     for (bytes, fails) in [(10, None), (1 << 20, Some("unavailable")), ((1 << 20) + 1, Some("invalid"))] {
@@ -423,9 +439,11 @@ async fn an_answer_counts_as_memory_while_the_guest_makes_room_for_it() {
         (core instance $main (instantiate $main (with "" (instance (export "get" (func $get))))))
         (func $run (result (result)) (canon lift (core func $main "run")))
         (instance (export "wasi:cli/run@0.2.0") (export "run" (func $run))))"#;
-    let (node, engine) = (Node::new(), new_engine(10));
+    let node = Node::new();
+    let engine = new_engine(10);
     let artifact = Artifact::new(wat::parse_str(text).unwrap(), policy(""), ModuleOptions::default());
-    let (module, runtime) = (artifact.unwrap().load(&engine).unwrap(), Runtime::new(engine, node.backend()));
+    let module = artifact.unwrap().load(&engine).unwrap();
+    let runtime = Runtime::new(engine, node.backend());
     let counted = async {
         while standing(&module, Quota::NodeMemory).used < Some(2) {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -439,7 +457,8 @@ async fn an_answer_counts_as_memory_while_the_guest_makes_room_for_it() {
 
 #[tokio::test]
 async fn all_instances_of_a_module_keep_to_its_share() {
-    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 800 << 20));
+    let node = Node::new();
+    let engine = engine_with(|config| config.max_memory = 800 << 20);
     let policy = format!("{OPEN}[quotas]\nshare_percent = 10");
     let module = load_with(&engine, Guest::Web, "quotas-share", &policy, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module.clone()], |_| {}).await;
@@ -458,8 +477,8 @@ async fn all_instances_of_a_module_keep_to_its_share() {
 #[tokio::test]
 async fn a_module_that_has_logged_much_logs_little_while_the_disk_is_nearly_full() {
     // The disk of these nodes has nothing free.
-    let (node, module) =
-        (Node::new(), load(Guest::Web, "quotas-log-room", &format!("{OPEN}[quotas]\ncpu_ms_per_run = 50")));
+    let node = Node::new();
+    let module = load(Guest::Web, "quotas-log-room", &format!("{OPEN}[quotas]\ncpu_ms_per_run = 50"));
     let server = serve_with(&node, vec![module], |_| {}).await;
     let logged = async || {
         get(server.addr(), "/shout").await;

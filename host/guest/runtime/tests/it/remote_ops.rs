@@ -16,7 +16,8 @@ fn operations(name: &str) -> Module {
 
 #[tokio::test]
 async fn a_handler_learns_the_kinds_of_remote_operations_and_no_local_one() {
-    let (mut node, mut other) = (Node::new(), Elsewhere::new());
+    let mut node = Node::new();
+    let mut other = Elsewhere::new();
     let module = start(&node, operations("remote-ops-kinds")).await.unwrap();
     let w = key("w:");
     node.write(|d| d.counter_increment(&w, 1).unwrap()).await;
@@ -56,7 +57,8 @@ async fn a_handler_learns_the_kinds_of_remote_operations_and_no_local_one() {
 
 #[tokio::test]
 async fn a_handler_that_has_missed_operations_gets_the_kind_unknown() {
-    let (mut node, mut other) = (Node::new(), Elsewhere::new());
+    let mut node = Node::new();
+    let mut other = Elsewhere::new();
     let mut reactive = Reactive::new(Runtime::new(engine(), node.backend()), Duration::from_secs(600));
     let prepared = reactive.prepare(&operations("remote-ops-missed")).await.unwrap();
     reactive.turn_to(Some(prepared)).await;

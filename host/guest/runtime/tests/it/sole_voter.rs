@@ -21,7 +21,8 @@ pub async fn claim(
         RESUME.notified().await;
     }
     let config = Config { timeout_ms: 60_000, ..Config::alone(replica.node()) };
-    let (mut protocol, started) = (Claims::new(config, RUNS.fetch_add(1, Ordering::Relaxed)), Instant::now());
+    let mut protocol = Claims::new(config, RUNS.fetch_add(1, Ordering::Relaxed));
+    let started = Instant::now();
     let mut events =
         VecDeque::from([Event::Claim(0, Request { key, owner, ttl_ms, unix_ms: replica.now_ms() })]);
     loop {

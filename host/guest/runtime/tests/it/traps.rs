@@ -70,7 +70,8 @@ fn artifact(component: Vec<u8>, policy_text: &str) -> Artifact {
 }
 
 async fn run(component: Vec<u8>, policy_text: &str) -> Result<i32, RunError> {
-    let (node, module) = (Node::new(), artifact(component, policy_text).load(&engine()).unwrap());
+    let node = Node::new();
+    let module = artifact(component, policy_text).load(&engine()).unwrap();
     Runtime::new(engine(), node.backend()).run_command(&module).await
 }
 
@@ -138,7 +139,8 @@ fn imports_of_numax_and_of_code_are_still_refused() {
     ] {
         let error = artifact(command(&format!("(import {import})"), ""), TRAP).check().unwrap_err();
         assert!(matches!(error, LoadError::Imports { can_trap: false, .. }), "{error}");
-        let (text, name) = (error.to_string(), import.split('"').nth(1).unwrap());
+        let text = error.to_string();
+        let name = import.split('"').nth(1).unwrap();
         assert!(text.contains(name) && !text.contains("acme"), "{text}");
     }
 }

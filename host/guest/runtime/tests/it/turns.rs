@@ -249,7 +249,8 @@ async fn who_holds_a_lock_reads_and_writes_with_nobody_in_between() {
     let server = turns(&node, "turns-lock").await;
     let addr = server.addr();
     let ask = || tokio::spawn(async move { get(addr, "/lock").await });
-    let (one, two) = (ask(), ask());
+    let one = ask();
+    let two = ask();
     // Both are under way, and whoever has the lock waits for this.
     tokio::time::sleep(std::time::Duration::from_millis(20)).await;
     node.write(|draft| draft.counter_increment(&crate::node::key("go"), 1).unwrap()).await;
@@ -343,7 +344,8 @@ async fn open_turns_on_one_key_are_added_and_not_seen_by_others() {
     let addr = server.addr();
     // Two instances have written `a` twice each, and keep their turns open; one of them will trap.
     let ask = |path: &'static str| tokio::spawn(async move { get(addr, path).await });
-    let (first, trapping) = (ask("/hold"), ask("/hold-trap"));
+    let first = ask("/hold");
+    let trapping = ask("/hold-trap");
     let both = async {
         while logs::of("turns-open").iter().filter(|line| line.contains("holds")).count() < 2 {
             tokio::task::yield_now().await;

@@ -65,7 +65,8 @@ impl Cluster {
 }
 
 fn read_all(node: &Presence) -> Vec<Cursor> {
-    let (mut position, mut all) = (0, Vec::new());
+    let mut position = 0;
+    let mut all = Vec::new();
     while let Some(message) = node.read(u64::MAX, &mut position) {
         let Ok(Frame::Cursors(cursors)) = Frame::decode(message) else { panic!("not an awareness message") };
         all.extend(cursors);

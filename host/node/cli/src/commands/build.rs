@@ -51,7 +51,8 @@ pub(crate) fn run(args: &BuildArgs) -> Result<(), Failure> {
 
 /// Builds and shows the steps on stderr.
 pub(crate) fn build_with_progress(args: &BuildArgs) -> Result<BuildOutput, Failure> {
-    let (steps, quiet) = (Arc::new(Mutex::new(Steps::new().verbose(args.verbose))), args.quiet);
+    let steps = Arc::new(Mutex::new(Steps::new().verbose(args.verbose)));
+    let quiet = args.quiet;
     let shown = steps.clone();
     let options = BuildOptions {
         out: args.out.clone(),

@@ -173,7 +173,8 @@ fn same_cluster(authority: &Path, datastore: &Path, folder: &Path) -> Result<(),
     }
     // An authority that cannot be read is told of by who uses it.
     let Ok(new) = ca::show(authority) else { return Ok(()) };
-    let (old, new) = (ca::inspect(&old).map_err(failed)?.node, new.node);
+    let old = ca::inspect(&old).map_err(failed)?.node;
+    let new = new.node;
     if old == new {
         return Ok(());
     }

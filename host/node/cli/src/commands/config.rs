@@ -101,7 +101,8 @@ fn validate(file: Option<PathBuf>, settings: &SettingsArgs) -> Result<(), Failur
     super::run::api::settings(&config)?;
     super::run::dashboard::settings(&config)?;
     numax_node::Telemetry::from_config(&config).map_err(settings::failure)?;
-    let (mut wrong, mut owners) = (false, BTreeMap::new());
+    let mut wrong = false;
+    let mut owners = BTreeMap::new();
     for module in &config.modules {
         let beside = path_for(&module.path);
         // A module that is not built yet has none beside it.
@@ -109,8 +110,8 @@ fn validate(file: Option<PathBuf>, settings: &SettingsArgs) -> Result<(), Failur
         match policy.map(|file| Policy::load(file)) {
             Some(Ok(policy)) if policy.allows(Capability::Serve, "") => {
                 for route in policy.on_hosts(&module.hosts).http().routes.iter().map(ToString::to_string) {
-                    let (first, second) =
-                        (owners.entry(route.clone()).or_insert(module).name(), module.name());
+                    let first = owners.entry(route.clone()).or_insert(module).name();
+                    let second = module.name();
                     // No error: only its component tells whether a module answers HTTP at all.
                     if first != second {
                         eprintln!("warning: {}", StartError::Route { route, first, second });

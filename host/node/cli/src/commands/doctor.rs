@@ -58,7 +58,8 @@ impl Finding {
             Ok(text) => text.clone(),
             Err(text) => format!("✗ {text}"),
         };
-        let (mut left, mut line) = (format!("{of:<11} {:<10} ", self.what), String::new());
+        let mut left = format!("{of:<11} {:<10} ", self.what);
+        let mut line = String::new();
         for word in text.split_whitespace() {
             if left.chars().count() + line.chars().count() + word.chars().count() > 80 && !line.is_empty() {
                 print(&format!("{left}{}", line.trim_end()));

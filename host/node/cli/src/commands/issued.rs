@@ -15,7 +15,8 @@ pub(super) fn path(authority: &Path) -> PathBuf {
 
 /// Adds a node, and what it did. Its certificate is good without that.
 pub(super) fn note(authority: &Path, node: NodeId, what: &str) {
-    let (path, line) = (path(authority), format!("{node} {}\n", what.escape_debug()));
+    let path = path(authority);
+    let line = format!("{node} {}\n", what.escape_debug());
     let file = File::options().create(true).append(true).open(&path);
     if let Err(error) = file.and_then(|mut file| file.write_all(line.as_bytes())) {
         eprintln!("warning: cannot record the node in {}: {error}", path.display());

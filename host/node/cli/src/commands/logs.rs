@@ -29,7 +29,8 @@ pub(crate) struct LogsArgs {
 }
 
 pub(crate) fn run(args: &LogsArgs) -> Result<(), Failure> {
-    let (module, level) = (args.module.as_deref(), args.level.as_deref());
+    let module = args.module.as_deref();
+    let level = args.level.as_deref();
     let show = |record: LogRecord| {
         let line = if args.json { serde_json::json!(record).to_string() } else { format_record(&record) };
         // A closed pipe ends the command, and is no error.
@@ -67,7 +68,8 @@ mod tests {
 
     #[test]
     fn a_guest_cannot_control_the_terminal() {
-        let (module, message) = (Some("shop".to_owned()), "\x1b[2J\rone\ntwo".to_owned());
+        let module = Some("shop".to_owned());
+        let message = "\x1b[2J\rone\ntwo".to_owned();
         let record = LogRecord { seq: 1, time_ms: 0, level: numax_api_types::Level::Info, module, message };
         assert_eq!(format_record(&record), "1970-01-01T00:00:00.000Z  INFO shop: \\u{1b}[2J\\rone\n    two");
     }

@@ -10,7 +10,8 @@ use crate::args::Cli;
 use crate::exit::Failure;
 
 pub(crate) fn completions(shell: Shell) -> Result<(), Failure> {
-    let (mut command, mut script) = (Cli::command().bin_name("numax"), Vec::new());
+    let mut command = Cli::command().bin_name("numax");
+    let mut script = Vec::new();
     command.build();
     shell.try_generate(&command, &mut script).map_err(Failure::failed)?;
     print(&String::from_utf8_lossy(&script));

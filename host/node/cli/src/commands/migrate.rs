@@ -161,7 +161,8 @@ fn datastore(dir: &Path, options: &Options<'_>) -> Result<Report, Failure> {
 
 fn change_engine(dir: &Path, options: &Options<'_>) -> Result<Report, Failure> {
     let to = options.engine.filter(|_| !options.dry_run);
-    let (mut steps, mut next) = (Steps::new(), EVERY);
+    let mut steps = Steps::new();
+    let mut next = EVERY;
     if let Some(to) = to {
         steps.begin(&format!("copying the rows to {to}"));
     }
@@ -177,7 +178,8 @@ fn change_engine(dir: &Path, options: &Options<'_>) -> Result<Report, Failure> {
         error => Failure::failed(format!("{}: {error}", dir.display())),
     })?;
     steps.done();
-    let (from, to) = (moved.from, options.engine.unwrap_or(moved.from));
+    let from = moved.from;
+    let to = options.engine.unwrap_or(moved.from);
     let summary = match moved.rows {
         Some(rows) => format!("moved {rows} rows from {from} to {to}; both were compared"),
         None if from != to => format!("would move the rows from {from} to {to}"),

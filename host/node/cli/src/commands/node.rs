@@ -77,7 +77,8 @@ fn apply_on(node: &Path, args: &ModuleArgs, action: Action) -> Result<(), Failur
         Action::Start => ("start", "starting", "started"),
         Action::Remove => ("remove", "removing", "removed"),
     };
-    let (module, label) = (&args.module, node.display());
+    let module = &args.module;
+    let label = node.display();
     let status = args.targets.auth.connect(node)?.block_on(async |client| {
         let request = async {
             match action {

@@ -144,7 +144,8 @@ fn cluster_here() -> Result<Option<ClusterName>, Failure> {
 }
 
 pub(crate) fn join(args: &JoinArgs) -> Result<(), Failure> {
-    let (token, datastore) = (args.token.parse::<Token>().map_err(Failure::usage)?, args.data.dir()?);
+    let token = args.token.parse::<Token>().map_err(Failure::usage)?;
+    let datastore = args.data.dir()?;
     let used = numax_replica::engine_of(&datastore).map_err(Failure::failed)?.is_some();
     if used && !args.with_data && !datastore.join(FOLDER).join(CERTIFICATE_FILE).exists() {
         return Err(Failure::failed(format!(

@@ -56,7 +56,8 @@ impl Write for Stderr {
         static THREAD: Once = Once::new();
         // It says that it has room when it has some, and then waits for the rest.
         static TERMINAL: LazyLock<bool> = LazyLock::new(|| io::stderr().is_terminal());
-        let (mut backlog, mut rest) = (BACKLOG.lock(), line);
+        let mut backlog = BACKLOG.lock();
+        let mut rest = line;
         let is_behind = !backlog.bytes.is_empty();
         if backlog.bytes.len() > self.0 {
             backlog.dropped += 1;

@@ -103,7 +103,8 @@ pub(crate) fn resolve(
         Use::Run(node) => distrust(&pulled, &name, &policy, node),
         Use::Deploy | Use::Check => distrust(&pulled, &name, &policy, &local_config()?),
     };
-    let (signed, unsigned) = (pulled.paths.signed_policy, pulled.paths.policy);
+    let signed = pulled.paths.signed_policy;
+    let unsigned = pulled.paths.policy;
     module.policy = match (distrust, purpose) {
         (None, _) => signed,
         (Some(reason), Use::Check) => {

@@ -12,8 +12,8 @@ use crate::exit::Failure;
 
 pub(crate) fn pull(args: &PullArgs) -> Result<(), Failure> {
     let pulled = fetch(&args.reference, args.registry.connect)?;
-    let (name, Package { component, policy: text, signature, files }) =
-        (pulled.pinned.name(), &pulled.package);
+    let name = pulled.pinned.name();
+    let Package { component, policy: text, signature, files } = &pulled.package;
     let policy = policy_of(&pulled)?;
     let distrust = match &policy {
         Some(policy) => distrust(&pulled, name, policy, &local_config()?),
@@ -22,7 +22,8 @@ pub(crate) fn pull(args: &PullArgs) -> Result<(), Failure> {
     // A node does not read a file with this suffix.
     let suffix = |is_usable: bool| if is_usable { "" } else { ".pulled" };
     let is_accepted = distrust.is_none() || args.registry.accept_policy;
-    let (wasm, policy_file) = (format!("{name}.wasm"), format!("{name}.policy.toml{}", suffix(is_accepted)));
+    let wasm = format!("{name}.wasm");
+    let policy_file = format!("{name}.policy.toml{}", suffix(is_accepted));
     let signature_file = format!("{name}.policy.toml.sig{}", suffix(distrust.is_none()));
     let mut all =
         Vec::from_iter(files.iter().map(|(path, bytes)| (format!("{name}.public/{path}"), &bytes[..])));

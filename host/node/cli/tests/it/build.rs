@@ -39,8 +39,8 @@ fn post(address: &str, path: &str, body: &[u8]) -> (u16, Vec<u8>) {
 /// A form with a text field and these files, and what the app `uploads` responds to it.
 fn form(files: &[&[u8]]) -> (Vec<u8>, Vec<u8>) {
     let part = "--xyz\r\nContent-Disposition: form-data; name=";
-    let (mut body, mut listed) =
-        (format!("{part}\"tea\"\r\n\r\ngrün\r\n").into_bytes(), Vec::from("tea\ngrün"));
+    let mut body = format!("{part}\"tea\"\r\n\r\ngrün\r\n").into_bytes();
+    let mut listed = Vec::from("tea\ngrün");
     for (i, file) in files.iter().enumerate() {
         let headers = format!("{part}\"f\"; filename=\"茶{i}\"\r\nContent-Type: image/png\r\n\r\n");
         body.extend([headers.as_bytes(), file, b"\r\n"].concat());

@@ -310,8 +310,8 @@ fn a_panic_fails_the_app_but_a_deliberate_500_does_not() {
 fn a_job_that_traps_or_fails_fails_the_app_and_retries_are_shown() {
     let Some(app) = App::new("[queues.work]") else { return };
     fs::write(app.path("shop/main.go"), JOBS_APP).unwrap();
-    let (flags, job) =
-        ("--for 1s --faults delay", |step: &str| format!("curl -sSf -X POST $NUMAX_URL/job/{step}"));
+    let flags = "--for 1s --faults delay";
+    let job = |step: &str| format!("curl -sSf -X POST $NUMAX_URL/job/{step}");
     assert_eq!(app.failure(1, flags, &job("exit"))["kind"], "trap");
     let failure = app.failure(1, flags, &job("fail"));
     assert_eq!(failure["kind"], "job");

@@ -55,7 +55,8 @@ fn a_save_reaches_the_page_and_a_mistake_leaves_the_last_version() {
     assert!(page.contains("<h1>shop</h1>"), "{page}");
     assert!(ask(address, "PUT /items/tea").ends_with("[\"tea\"]"));
 
-    let (main, shop) = (folder.path().join("shop/main.go"), folder.path().join("shop"));
+    let main = folder.path().join("shop/main.go");
+    let shop = folder.path().join("shop");
     let text = fs::read_to_string(&main).unwrap();
     fs::write(&main, text.replace("return all,", "retrun all,")).unwrap();
     dev.line("main.go changed: not built; the previous version keeps running");
@@ -127,7 +128,8 @@ fn whoever_quits_leaves_no_compiler_behind() {
     let folder = tempfile::tempdir().unwrap();
     made(folder.path(), "new shop --lang go");
     // A compiler that takes ten minutes.
-    let (go, pid) = (folder.path().join("bin/go"), folder.path().join("pid"));
+    let go = folder.path().join("bin/go");
+    let pid = folder.path().join("pid");
     let text = format!(
         "#!/bin/sh\ntest \"$1\" = version && echo go version go1.25.0 linux/amd64 && exit\necho $$ > {0}.new; mv {0}.new {0}; exec sleep 600\n",
         pid.display()
@@ -283,7 +285,8 @@ fn all_that_a_module_in_javascript_is_made_of_is_followed() {
     let mut command = numax(folder);
     command.args(["dev", "shop", "--http", "127.0.0.1:0", "--nodes", "2"]).envs(home()).stdin(Stdio::piped());
     let mut dev = Running::of(folder, "dev", command);
-    let (mut keys, address) = (dev.stdin(), &addresses(&mut dev, folder)[0]);
+    let mut keys = dev.stdin();
+    let address = &addresses(&mut dev, folder)[0];
     until(address, "GET /words", "one two three");
     assert!(made(folder, "status --data shop/.numax/data").expect(0, &[]).out.contains(address));
     write("reports/status.json", "{}");

@@ -73,7 +73,8 @@ fn who_has_edited_a_policy_that_does_not_count_yet_is_told() {
     let folder = &project.path().join("dist");
     std::fs::create_dir(folder).unwrap();
     guests(folder);
-    let (built, source) = (folder.join("web.policy.toml"), project.path().join("policy.toml"));
+    let built = folder.join("web.policy.toml");
+    let source = project.path().join("policy.toml");
     let policy = std::fs::read_to_string(&built).unwrap();
     std::fs::write(&built, format!("{}\n{policy}", numax_policy::BUILT)).unwrap();
     std::fs::write(&source, &policy).unwrap();
@@ -110,7 +111,8 @@ fn a_module_is_reloaded_on_one_node_after_the_other_until_one_refuses() {
         .expect(1, &["a did not reload shop: no module is called shop", "b was skipped"]);
     // The same component, with an import that no node has.
     let mut wasm = std::fs::read(folder.join("web.wasm")).unwrap();
-    let (known, unknown) = (b"numax:runtime/counters", b"numax:runtime/abacuses");
+    let known = b"numax:runtime/counters";
+    let unknown = b"numax:runtime/abacuses";
     while let Some(at) = wasm.windows(known.len()).position(|name| name == known) {
         wasm[at..at + known.len()].copy_from_slice(unknown);
     }

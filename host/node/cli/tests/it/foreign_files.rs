@@ -7,7 +7,8 @@ use crate::files::{assert_kept, command, ok, put, start, tree, with_datastore};
 #[test]
 fn a_snapshot_keeps_other_files_in_its_folder() {
     let folder = with_datastore();
-    let (at, backups) = (folder.path(), &folder.path().join("backups"));
+    let at = folder.path();
+    let backups = &folder.path().join("backups");
     let foreign = [
         ".new-1/draft",
         ".numax-tmp-mine/lock",
@@ -25,7 +26,8 @@ fn a_snapshot_keeps_other_files_in_its_folder() {
 #[test]
 fn pruning_keeps_added_files_and_renamed_snapshots() {
     let folder = with_datastore();
-    let (at, snapshots) = (folder.path(), folder.path().join("data/snapshots"));
+    let at = folder.path();
+    let snapshots = folder.path().join("data/snapshots");
     let create = || snapshots.join(ok(at, "snapshot create --data data").trim());
     for name in ["1-keep", "before-upgrade"] {
         fs::rename(create(), snapshots.join(name)).unwrap();
@@ -48,7 +50,8 @@ fn pruning_keeps_added_files_and_renamed_snapshots() {
 #[test]
 fn a_folder_whose_files_have_a_datastores_names_is_refused() {
     let folder = with_datastore();
-    let (at, project) = (folder.path(), &folder.path().join("project"));
+    let at = folder.path();
+    let project = &folder.path().join("project");
     ok(at, "snapshot create --data data");
     for name in ["rows/2024/table.csv", "log/app.log", "log/app.tmp", "meta.json", "control.json", "ballast"]
     {
@@ -72,7 +75,8 @@ fn a_folder_whose_files_have_a_datastores_names_is_refused() {
 #[test]
 fn restore_migrate_and_repair_keep_other_files_in_a_datastore() {
     let folder = with_datastore();
-    let (at, data) = (folder.path(), &folder.path().join("data"));
+    let at = folder.path();
+    let data = &folder.path().join("data");
     ok(at, "snapshot create --data data");
     fs::remove_dir_all(data.join("log")).unwrap();
     let foreign =
@@ -88,7 +92,8 @@ fn restore_migrate_and_repair_keep_other_files_in_a_datastore() {
 #[test]
 fn a_snapshot_export_overwrites_nothing() {
     let folder = with_datastore();
-    let (at, foreign) = (folder.path(), ["taken", "backup.part"]);
+    let at = folder.path();
+    let foreign = ["taken", "backup.part"];
     put(at, &foreign);
     ok(at, "snapshot create --data data");
     command(at, "snapshot export latest taken --data data").expect(1, &["exists"]);
@@ -113,7 +118,8 @@ fn a_log_export_replaces_only_an_earlier_export() {
 #[test]
 fn a_failed_replay_keeps_the_users_folder() {
     let folder = tempfile::tempdir().unwrap();
-    let (at, foreign) = (folder.path(), ["not-a-log", "full/notes.txt"]);
+    let at = folder.path();
+    let foreign = ["not-a-log", "full/notes.txt"];
     put(at, &foreign);
     fs::create_dir(at.join("empty")).unwrap();
     let before = tree(at);
@@ -126,7 +132,8 @@ fn a_failed_replay_keeps_the_users_folder() {
 #[test]
 fn init_commands_overwrite_nothing() {
     let folder = tempfile::tempdir().unwrap();
-    let (at, foreign) = (folder.path(), ["numax.toml", "app.policy.toml", "ca/ca.pem"]);
+    let at = folder.path();
+    let foreign = ["numax.toml", "app.policy.toml", "ca/ca.pem"];
     put(at, &foreign);
     fs::write(at.join("app.wasm"), wat::parse_str("(component)").unwrap()).unwrap();
     for (line, file) in ["config init", "policy init app.wasm", "ca init"].into_iter().zip(foreign) {
@@ -138,7 +145,8 @@ fn init_commands_overwrite_nothing() {
 #[test]
 fn issuing_keeps_other_certificates() {
     let folder = tempfile::tempdir().unwrap();
-    let (at, foreign) = (folder.path(), ["web/cert.pem", "node/cert.pem.new"]);
+    let at = folder.path();
+    let foreign = ["web/cert.pem", "node/cert.pem.new"];
     put(at, &foreign);
     ok(at, "ca init");
     command(at, "ca issue --out web").expect(1, &["web/cert.pem exists"]);
@@ -154,7 +162,8 @@ fn dev_keeps_a_folder_with_the_name_of_its_second_datastore() {
         return;
     }
     let folder = tempfile::tempdir().unwrap();
-    let (at, foreign) = (folder.path(), ["data/notes.txt", "data-2/log/app.tmp", "data-2/control.json"]);
+    let at = folder.path();
+    let foreign = ["data/notes.txt", "data-2/log/app.tmp", "data-2/control.json"];
     crate::new::numax(at, "new shop --lang go").expect(0, &[]);
     put(at, &foreign);
     let mut dev = crate::program::numax(at);

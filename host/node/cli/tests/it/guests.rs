@@ -80,7 +80,8 @@ fn a_node_has_as_many_files_open_as_the_system_lets_it() {
     for _ in 0..2 {
         for stream in &mut open {
             stream.write_all(b"GET /instance HTTP/1.1\r\nhost: test\r\n\r\n").unwrap();
-            let (mut answer, mut part) = (String::new(), [0; 1000]);
+            let mut answer = String::new();
+            let mut part = [0; 1000];
             while answer.split_once("\r\n\r\n").is_none_or(|(_, body)| body.is_empty()) {
                 let count = stream.read(&mut part).unwrap();
                 assert!(count > 0, "{answer}");
@@ -260,7 +261,8 @@ fn the_log_names_a_route_that_lies_within_another_module_s() {
 #[test]
 fn a_reload_says_that_it_does_not_take_over_a_changed_entry() {
     let folder = tempfile::tempdir().unwrap();
-    let (at, entry) = (folder.path(), "[[module]]\npath = 'web.wasm'\n");
+    let at = folder.path();
+    let entry = "[[module]]\npath = 'web.wasm'\n";
     guests(at);
     fs::write(at.join("numax.toml"), entry).unwrap();
     let mut node = Running::start(at, "node", &["run", "--http", "127.0.0.1:0"]);
@@ -320,7 +322,8 @@ fn a_node_leaves_the_profiles_of_its_guests_when_it_ends() {
 #[test]
 fn a_watching_node_says_that_an_edit_of_the_projects_policy_does_not_count_yet() {
     let folder = tempfile::tempdir().unwrap();
-    let (built, source) = (folder.path().join("target"), folder.path().join("policy.toml"));
+    let built = folder.path().join("target");
+    let source = folder.path().join("policy.toml");
     fs::create_dir(&built).unwrap();
     guests(&built);
     let copy = built.join("web.policy.toml");
@@ -456,15 +459,16 @@ fn links_among_the_files_of_one_module_keep_no_other_from_its_folder() {
 
 #[test]
 fn a_failure_that_cannot_be_shown_is_no_panic() {
-    let (folder, (_, broken)) = (tempfile::tempdir().unwrap(), std::io::pipe().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let (_, broken) = std::io::pipe().unwrap();
     let ended = crate::program::numax(folder.path()).args(["run", "none.wasm"]).stderr(broken).status();
     assert_eq!(ended.unwrap().code(), Some(1));
 }
 
 #[test]
 fn a_guest_answers_over_https_and_reaches_no_port_of_its_node() {
-    let (folder, made) =
-        (tempfile::tempdir().unwrap(), rcgen::generate_simple_self_signed(["app.test".to_owned()]).unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let made = rcgen::generate_simple_self_signed(["app.test".to_owned()]).unwrap();
     let write = |name: &str, text: String| fs::write(folder.path().join(name), text).unwrap();
     write("cert.pem", made.cert.pem());
     write("key.pem", made.signing_key.serialize_pem());

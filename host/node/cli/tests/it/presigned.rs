@@ -46,7 +46,8 @@ fn the_guides_urls_upload_and_download_and_allow_nothing_else() {
 
     let created = send(address, "POST /files?name=talk.mp4 HTTP/1.0\r\nhost: test\r\n\r\n", &[]);
     let created = created.expect(200, "upload").json();
-    let (id, upload) = (created["id"].as_str().unwrap(), created["upload"].as_str().unwrap());
+    let id = created["id"].as_str().unwrap();
+    let upload = created["upload"].as_str().unwrap();
     let content = "a large file\n".repeat(500_000);
     site.write("app/talk.mp4", &content);
     let curl = |arguments: &[&str]| run("curl", &[&["-sS", "--noproxy", "*"][..], arguments].concat());

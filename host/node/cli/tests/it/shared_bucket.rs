@@ -28,7 +28,8 @@ fn upload(dir: &Path, id: &str) {
 #[test]
 fn only_objects_that_an_abandoned_mark_lists_are_removed() {
     let Some(server) = S3Server::start() else { return };
-    let (folder, bucket) = (with_datastore(), &server.objects());
+    let folder = with_datastore();
+    let bucket = &server.objects();
     let nested = bucket.join("node-1").join(create(folder.path(), &server.url("node-1")));
     let foreign = [
         "postgres/base.tar",
@@ -74,7 +75,8 @@ fn pruning_needs_no_bulk_delete_and_keeps_objects_that_the_manifest_does_not_lis
 /// it cannot delete several objects in one request.
 fn relay(mut client: TcpStream, server: &str, refusals: &Mutex<Vec<&str>>) -> io::Result<()> {
     let mut server = TcpStream::connect(server)?;
-    let (mut from, mut to) = (server.try_clone()?, client.try_clone()?);
+    let mut from = server.try_clone()?;
+    let mut to = client.try_clone()?;
     thread::spawn(move || io::copy(&mut from, &mut to));
     let mut buffer = vec![0; 64 << 10];
     while let length @ 1.. = client.read(&mut buffer)? {

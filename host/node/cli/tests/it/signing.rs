@@ -209,7 +209,8 @@ fn the_audit_log_has_allowed_and_denied_calls() {
 #[test]
 fn links_among_a_modules_files_do_not_lead_to_the_key() {
     const IDENTITY: &str = ".numax/data/identity";
-    let (folder, key_file) = (Folder::new(), format!("{IDENTITY}/key.pem"));
+    let folder = Folder::new();
+    let key_file = format!("{IDENTITY}/key.pem");
     numax_net::NodeKey::load_or_create(&folder.0.path().join(".numax/data")).unwrap();
     let key = folder.read(&key_file);
     folder.link(&key_file, SIGNATURE);

@@ -95,8 +95,9 @@ impl RuntimeControl for Modules {
         tracing::info!(module, "reloaded, with its policy");
         let status = self.status(&module);
         let status = status.ok_or_else(|| of_module(ModuleError::Stopped { name: module.clone() }))?;
-        let (config, name, in_force) =
-            (status.config.clone(), module.clone(), self.node().settings().borrow().clone());
+        let config = status.config.clone();
+        let name = module.clone();
+        let in_force = self.node().settings().borrow().clone();
         let warning = move || {
             let all = [entry_warning(&in_force, &name), config.and_then(|config| config.policy_warning())];
             all.into_iter().flatten().reduce(|one, other| format!("{one}; also, {other}"))
@@ -151,7 +152,8 @@ impl RuntimeControl for Modules {
             )
         })?;
         // The same rule applies as for a peer in the configuration.
-        let (address, mut config) = (peer.to_string(), self.config().clone());
+        let address = peer.to_string();
+        let mut config = self.config().clone();
         config.peers.value.push(peer);
         let certified = crate::identity::is_certified(&config, self.node().datastore());
         certified.map_err(|error| Problem::conflict(error.to_string()))?;
@@ -184,7 +186,8 @@ impl RuntimeControl for Modules {
     }
 
     async fn set_key(&self, write: KeyWrite) -> Result<(), Problem> {
-        let (replica, is_replicated) = (writable(self).await?, import::is_replicated(&write.family));
+        let replica = writable(self).await?;
+        let is_replicated = import::is_replicated(&write.family);
         crate::api::copies::write(self.node(), replica, is_replicated, move |replica| {
             import::set(replica, &write)
         })
@@ -196,7 +199,8 @@ impl RuntimeControl for Modules {
     }
 
     async fn delete_key(&self, key: String, family: Option<String>) -> Result<(), Problem> {
-        let (replica, name) = (writable(self).await?, key.clone());
+        let replica = writable(self).await?;
+        let name = key.clone();
         let families =
             look(self, move |store| numax_store_tools::look::families_of(store, &name, family.as_deref()))
                 .await?;

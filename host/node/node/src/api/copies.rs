@@ -52,7 +52,8 @@ pub(crate) async fn write<T: Send + 'static>(
     write: impl FnOnce(&Replica) -> Result<T, Problem> + Send + 'static,
 ) -> Result<T, Problem> {
     let wanted = if is_replicated { node.settings().borrow().copies.value } else { CopyCount::ONE };
-    let (copies, target) = (node.bus().copies(), replica.clone());
+    let copies = node.bus().copies();
+    let target = replica.clone();
     copies.admit(wanted).await.map_err(unavailable)?;
     let written = numax_tasks::spawn_blocking(move || write(&target)).await.map_err(unavailable)??;
     if wanted != CopyCount::ONE {

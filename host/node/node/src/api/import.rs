@@ -17,7 +17,8 @@ pub(crate) async fn import(
 ) -> Result<Imported, Problem> {
     let import =
         numax_tasks::spawn_blocking(move || Import::parse(&text, options)).await.map_err(unavailable)??;
-    let (files, replicates) = (node.imported_files.clone(), import.replicates());
+    let files = node.imported_files.clone();
+    let replicates = import.replicates();
     let write = move |replica: &Replica| import.run(replica, &files);
     let (mut result, ballots) = crate::api::copies::write(node, replica.clone(), replicates, write).await?;
     vote(|key, owner, ttl_ms| node.claim(key, owner, ttl_ms), &replica, ballots, &mut result).await;

@@ -63,7 +63,8 @@ impl RuntimeIntrospection for Modules {
     }
 
     async fn overview(&self) -> Overview {
-        let (cluster, convergence) = (self.cluster().await, self.convergence().await);
+        let cluster = self.cluster().await;
+        let convergence = self.convergence().await;
         Overview::new(self.node_in(&cluster), &cluster, &convergence, self.throughput(1).last())
     }
 
@@ -232,7 +233,8 @@ impl RuntimeIntrospection for Modules {
 
     async fn summaries(&self, query: SummaryQuery) -> Result<SummaryPage, Problem> {
         let replica = self.node().open().await.map_err(unavailable)?;
-        let (explorer, names) = (self.node().explorer.clone(), self.node().names());
+        let explorer = self.node().explorer.clone();
+        let names = self.node().names();
         numax_tasks::spawn_blocking(move || explorer.page(&replica, &names(), &query))
             .await
             .map_err(unavailable)?
@@ -240,7 +242,8 @@ impl RuntimeIntrospection for Modules {
 
     async fn value_detail(&self, family: String, key: String) -> Result<ValueDetail, Problem> {
         let replica = self.node().open().await.map_err(unavailable)?;
-        let (explorer, names) = (self.node().explorer.clone(), self.node().names());
+        let explorer = self.node().explorer.clone();
+        let names = self.node().names();
         numax_tasks::spawn_blocking(move || explorer.detail(&replica, &names(), &family, &key))
             .await
             .map_err(unavailable)?

@@ -75,7 +75,9 @@ async fn change_all(
     action: JobAction,
     state: JobState,
 ) -> Result<u64, Problem> {
-    let (node, name, stored) = (modules.node(), name_of(&queue), stored_state(state));
+    let node = modules.node();
+    let name = name_of(&queue);
+    let stored = stored_state(state);
     if node.jobs().status().is_loading {
         return Err(Problem::unavailable(
             "the node is still reading its jobs, so nothing was changed; try again",
@@ -87,7 +89,8 @@ async fn change_all(
         let mut changed = 0;
         for ids in ids.chunks(BATCH) {
             let batch = || {
-                let (mut draft, mut count) = (operator_draft(replica), 0);
+                let mut draft = operator_draft(replica);
+                let mut count = 0;
                 for id in ids {
                     let applied = apply(replica, &mut draft, action, &name.job(*id), Some(stored));
                     count += u64::from(applied.map_err(unavailable)?.is_ok());
@@ -144,7 +147,9 @@ pub(crate) async fn set_paused(
     queue: QueueFacts,
     paused: bool,
 ) -> Result<QueueFacts, Problem> {
-    let (node, name, subject) = (modules.node(), name_of(&queue), queue.subject());
+    let node = modules.node();
+    let name = name_of(&queue);
+    let subject = queue.subject();
     let write = move |replica: &Replica| {
         let mut draft = operator_draft(replica);
         if numax_jobs::is_paused(&mut draft, &name).map_err(unavailable)? == paused {

@@ -38,7 +38,8 @@ pub(crate) fn collect(modules: &Modules) -> Meters {
 }
 
 fn of_module(modules: &Modules, module: &Module) -> ModuleMeters {
-    let (grant, serves_http) = (module.grant(), module.kind().http);
+    let grant = module.grant();
+    let serves_http = module.kind().http;
     let counters = grant.counters();
     ModuleMeters {
         latency: serves_http.then(|| grant.latency().clone()),
@@ -69,7 +70,8 @@ fn store(node: &Node) -> StoreMeters {
     let sizes = replica.and_then(|replica| node.sizes.get(replica));
     let family = |(index, kind): (usize, Kind)| {
         let (keys, bytes) = sizes.map(|sizes| sizes[index]).unzip();
-        let (local_ops, remote_ops) = (meters.local.changes[index].get(), meters.remote.changes[index].get());
+        let local_ops = meters.local.changes[index].get();
+        let remote_ops = meters.remote.changes[index].get();
         (kind.config_name(), FamilyMeters { local_ops, remote_ops, keys, bytes })
     };
     let results = [

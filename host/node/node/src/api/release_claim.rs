@@ -24,7 +24,8 @@ pub(crate) async fn release(
     let owner =
         String::from_utf8(owner).map_err(|_| Problem::usage("OWNER: an owner is always valid UTF-8"))?;
     rows::check(&key, &owner, None).map_err(Problem::usage)?;
-    let (releasing, runtime) = (node.clone(), tokio::runtime::Handle::current());
+    let releasing = node.clone();
+    let runtime = tokio::runtime::Handle::current();
     let release = move |_: &Replica| {
         runtime.block_on(releasing.release_claim(key, &owner, query.attempts)).map_err(unavailable)
     };

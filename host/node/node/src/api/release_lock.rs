@@ -32,7 +32,9 @@ pub(crate) async fn release(
             "this node reaches no majority of the voters, so nothing was released; start or reconnect them, or ask another node",
         ));
     }
-    let (releasing, runtime, locks) = (node.clone(), tokio::runtime::Handle::current(), describe(&holds));
+    let releasing = node.clone();
+    let runtime = tokio::runtime::Handle::current();
+    let locks = describe(&holds);
     let release = move |_: &Replica| {
         holds
             .iter()

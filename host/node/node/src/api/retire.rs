@@ -32,7 +32,8 @@ const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(10);
 #[must_use]
 pub fn nodes_recorded_in(datastore: &Path) -> Vec<FoundNode> {
     let node = |(id, seen): (NodeId, Sighting)| {
-        let (name, state) = (seen.name.clone(), "absent".to_owned());
+        let name = seen.name.clone();
+        let state = "absent".to_owned();
         found(KnownNode { id: id.to_string(), name, state, authority: None }, &seen)
     };
     sightings(&KnownNodes::load(datastore)).into_iter().map(node).collect()
@@ -73,7 +74,8 @@ impl Node {
     }
 
     fn vote_loss(&self, node: &KnownNode) -> Option<VoteLoss> {
-        let (mut voters, net) = (self.voters(), self.net()?);
+        let mut voters = self.voters();
+        let net = self.net()?;
         // The last beacon of a node that was just removed is still valid for some seconds.
         voters.heard.retain(|heard| !net.is_revoked(heard.id) && !net.is_retired(heard.id));
         VoteLoss::of(&voters, node.id.parse().ok()?, &node.name)

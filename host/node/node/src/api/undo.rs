@@ -43,7 +43,8 @@ pub(crate) async fn start(
     request: UndoRequest,
 ) -> Result<Receiver<UndoEvent>, Problem> {
     let prefixes = Prefixes::parse(request.prefix.iter().chain(&request.prefixes).map(String::as_str));
-    let (prefixes, owner) = (prefixes.map_err(Problem::usage)?, node.clone());
+    let prefixes = prefixes.map_err(Problem::usage)?;
+    let owner = node.clone();
     let period = numax_tasks::spawn_blocking(move || period(&owner, &request.from, request.to.as_deref()));
     let (from_ms, to_ms) = period.await.map_err(unavailable)??;
     let (sender, receiver) = channel(QUEUED_EVENTS);
@@ -98,7 +99,9 @@ fn period(node: &Node, from: &str, to: Option<&str>) -> Result<(u64, u64), Probl
 
 impl Job {
     async fn run(mut self, ignore_unreachable: bool) -> Result<UndoSummary, Problem> {
-        let (node, replica, write) = (self.node.clone(), self.replica.clone(), self.options.write);
+        let node = self.node.clone();
+        let replica = self.replica.clone();
+        let write = self.options.write;
         // Two undos that wrote at once could both take a counter back.
         let _only_undo = match write {
             true => Some(self.events.during("waiting for another undo", node.undo_lock.lock()).await),
@@ -165,7 +168,8 @@ impl Job {
 
     fn log(&self, result: &Result<UndoSummary, UndoError>) {
         let prefix = Vec::from_iter(self.options.prefixes.iter().map(|prefix| escape(prefix))).join(" ");
-        let (from, to) = (time(self.from_ms), time(self.to_ms));
+        let from = time(self.from_ms);
+        let to = time(self.to_ms);
         match result {
             Ok(UndoSummary { restored, changed_again, not_restored, .. }) => {
                 tracing::info!(

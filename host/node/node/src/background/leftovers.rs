@@ -118,7 +118,8 @@ pub(crate) async fn remove_leftovers(
 }
 
 async fn had_peers(datastore: &Datastore, replica: &Replica) -> bool {
-    let (own, path) = (replica.node(), datastore.path().clone());
+    let own = replica.node();
+    let path = datastore.path().clone();
     let known = numax_tasks::spawn_blocking(move || nodes_known_to(&path)).await;
     let is_only_node = matches!(known, Ok(Ok(nodes)) if nodes.iter().all(|node| node.id == own.to_string()));
     !is_only_node || replica.vector().iter().any(|(origin, _)| origin.node != own)

@@ -115,7 +115,8 @@ impl Trimmer {
 
     fn advance(&mut self, ages: &mut Ages) -> Result<(), Box<dyn std::error::Error>> {
         let elapsed = std::mem::replace(&mut self.last_step, Instant::now()).elapsed();
-        let (marks, boundaries) = (&mut ages.marks, self.replica.log_boundaries());
+        let marks = &mut ages.marks;
+        let boundaries = self.replica.log_boundaries();
         let had_marks = !marks.is_empty();
         // The other marks were trimmed, or belong to the log from before a restore.
         marks.retain(|mark| boundaries.contains(&mark.position));

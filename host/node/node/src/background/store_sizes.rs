@@ -30,7 +30,8 @@ impl StoreSizes {
     pub(crate) fn get(&self, replica: &Replica) -> Option<Sizes> {
         let mut state = self.0.lock();
         if !state.scanning && state.next_scan.is_none_or(|at| at <= Instant::now()) {
-            let (this, replica) = (self.clone(), replica.clone());
+            let this = self.clone();
+            let replica = replica.clone();
             let thread = std::thread::Builder::new().name("numax-sizes".to_owned());
             state.scanning = thread.spawn(move || this.scan(&replica)).is_ok();
         }

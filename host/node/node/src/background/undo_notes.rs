@@ -58,7 +58,8 @@ async fn clean_up(
     replica: &Replica,
     history_start_ms: Option<u64>,
 ) -> Result<KeptNotes, String> {
-    let (no_undo, replica) = (node.undo_lock.clone().lock_owned().await, replica.clone());
+    let no_undo = node.undo_lock.clone().lock_owned().await;
+    let replica = replica.clone();
     let work = move || {
         let _no_undo = no_undo;
         clean_up_notes(&replica, history_start_ms)

@@ -28,7 +28,8 @@ impl OfflineDatastore {
                 return Ok(None);
             }
             let Some(meta) = Meta::load(&FsDisk::open(path)?)? else { return Ok(None) };
-            let (node, engine) = (meta.owner()?, engine_of(path)?.unwrap_or_default());
+            let node = meta.owner()?;
+            let engine = engine_of(path)?.unwrap_or_default();
             let core = CoreConfig::new(node).resized(numax_os::memory::for_storage);
             let replica = Replica::open(ReplicaConfig { engine, core, ..ReplicaConfig::new(path, node) })?;
             if let Some(revocation) = numax_net::OwnRevocation::read(path) {

@@ -72,7 +72,8 @@ impl Snapshots {
             schedule_failure: Mutex::default(),
             task: OnceLock::new(),
         });
-        let (background, interval) = (this.clone(), config.snapshot_interval.value);
+        let background = this.clone();
+        let interval = config.snapshot_interval.value;
         let task = numax_tasks::spawn(async move {
             tokio::join!(background.keep_checking(interval), background.run_schedule(interval));
         });
@@ -197,7 +198,8 @@ impl Snapshots {
     /// Brings the inventory up to date. With `keep`, it then prunes this node's snapshots, but not those of others in the location.
     async fn maintain(self: &Arc<Self>, keep: Option<usize>) -> Result<(), NodeError> {
         let _writing = self.writing.lock().await;
-        let (this, replica) = (self.clone(), self.datastore.open().await?.replica.clone());
+        let this = self.clone();
+        let replica = self.datastore.open().await?.replica.clone();
         self.blocking(move |repository| {
             let mut inventory = this.inventory.lock().clone();
             let mut result = inventory.refresh(repository, replica.node());
@@ -252,7 +254,8 @@ impl Snapshots {
 
     async fn write(&self, engine: Option<Engine>) -> Result<Snapshot, NodeError> {
         let _writing = self.writing.lock().await;
-        let (replica, config) = (self.datastore.open().await?.replica.clone(), self.config.clone());
+        let replica = self.datastore.open().await?.replica.clone();
+        let config = self.config.clone();
         let creating = self.blocking(move |repository| {
             let options = CreateOptions { engine, ..config.snapshot_options(replica.node())? };
             let snapshot = repository.create(&replica, &options, &quiet)?;

@@ -327,7 +327,8 @@ impl Driver {
             self.backed_up.clone_from(&backed_up);
             self.bus.set_backed_up(backed_up);
         }
-        let (slowest, flow) = (self.cluster.slowest_peer(), self.bus.flow());
+        let slowest = self.cluster.slowest_peer();
+        let flow = self.bus.flow();
         if self.slowest != slowest {
             self.slowest.clone_from(&slowest);
             match &slowest {

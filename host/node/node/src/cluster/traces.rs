@@ -60,7 +60,8 @@ impl Announcement {
     /// Ignores trailing bytes, so that a later version can append fields.
     fn decode(body: &[u8]) -> Result<Announcement, CodecError> {
         const WHAT: &str = "trace context";
-        let (mut body, mut decoded) = (Reader::borrowing(body), Announcement::default());
+        let mut body = Reader::borrowing(body);
+        let mut decoded = Announcement::default();
         for _ in 0..body.count(WHAT, numax_swim::MAX_MEMBERS + 1, 1)? {
             decoded.informed.insert(u64::from_be_bytes(body.array(WHAT)?));
         }
@@ -204,14 +205,16 @@ mod tests {
     #[test]
     fn a_message_is_forwarded_once_and_only_to_nodes_that_lack_it() {
         let (_, body) = announcement().address(node(1), [node(2), node(3)].into());
-        let (mut second, peers) = (traces(2), BTreeSet::from([1, 3, 4].map(node)));
+        let mut second = traces(2);
+        let peers = BTreeSet::from([1, 3, 4].map(node));
         assert_eq!(second.note_announced(&body).address(node(2), peers.clone()).0, [node(4)].into());
         assert!(second.note_announced(&body).address(node(2), peers).0.is_empty());
     }
 
     #[test]
     fn only_recent_batches_are_remembered() {
-        let (mut traces, last) = (traces(2), 10 * REMEMBERED as u64);
+        let mut traces = traces(2);
+        let last = 10 * REMEMBERED as u64;
         (1..=last).for_each(|seq| traces.note_applied(batch(seq)));
         assert!(traces.recent.newer.len() + traces.recent.older.len() <= 2 * REMEMBERED);
         assert!(traces.recent.entry(batch(last + 1 - REMEMBERED as u64)).applied.is_some());

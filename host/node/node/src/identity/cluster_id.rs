@@ -11,7 +11,8 @@ use super::restored::Restored;
 
 /// The node's credentials, if an operator has given it a certificate.
 pub(crate) fn operator_credentials(config: &NodeConfig) -> Option<Credentials> {
-    let (files, datastore) = (config.tls_files(), &config.datastore.value);
+    let files = config.tls_files();
+    let datastore = &config.datastore.value;
     let has_certificate = files.certificate.is_some() || Credentials::present(datastore);
     has_certificate.then(|| Credentials::from_files(datastore, &files).ok()).flatten()
 }

@@ -39,7 +39,10 @@ impl NodePast {
         };
         let nodes = self.0.names();
         let history = self.read(move |timeline| {
-            let (nodes, mut latest, mut bytes, mut more) = (nodes(), VecDeque::new(), 0, false);
+            let nodes = nodes();
+            let mut latest = VecDeque::new();
+            let mut bytes = 0;
+            let mut more = false;
             let mut add = |change: Change| {
                 let change = describe(&change, &nodes);
                 let size = change.value.as_ref().map_or(0, |value| value.to_string().len());

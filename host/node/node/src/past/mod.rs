@@ -48,7 +48,8 @@ impl Node {
 impl NodePast {
     /// The log, the checkpoint, the archive and the snapshots, as of now. The datastore must be open. Blocks.
     pub(crate) fn timeline(&self) -> Result<Timeline, Problem> {
-        let (replica, scratch) = (self.replica()?, self.0.settings().borrow().snapshot_scratch());
+        let replica = self.replica()?;
+        let scratch = self.0.settings().borrow().snapshot_scratch();
         let timeline =
             Timeline::of(replica, &scratch).map_err(problem)?.remembering(self.0.past.checkpoint.clone());
         Ok(timeline.with(Box::new(InArchive(self.0.clone()))).with(Box::new(InSnapshots(self.clone()))))
@@ -67,7 +68,8 @@ impl NodePast {
     ) -> Result<T, Problem> {
         let permit = self.0.past.reads.clone().acquire_owned().await.map_err(unavailable)?;
         let cancel = CancelOnDrop::default();
-        let (past, cancelled) = (self.clone(), cancel.0.clone());
+        let past = self.clone();
+        let cancelled = cancel.0.clone();
         let work = numax_tasks::spawn_blocking(move || {
             let _permit = permit;
             read(&past.timeline()?.cancelled_by(cancelled))

@@ -23,7 +23,8 @@ pub(crate) fn page(replica: &Replica, names: &Names, query: &ClaimQuery) -> Resu
     let parse =
         |cursor| key(cursor).ok().filter(|key| key.as_bytes().starts_with(&prefix)).ok_or_else(invalid);
     let mut after = query.cursor.as_deref().map(parse).transpose()?;
-    let (view, mut claims) = (replica.view().map_err(unavailable)?, Vec::new());
+    let view = replica.view().map_err(unavailable)?;
+    let mut claims = Vec::new();
     for _ in 0..limit {
         let Some(key) = view.next_key(Kind::CLAIMS, &prefix, after.as_ref()).map_err(unavailable)? else {
             return Ok(ClaimPage { claims, next: None });

@@ -33,7 +33,8 @@ pub(crate) async fn current_queues(modules: &Modules) -> QueueList {
 }
 
 fn describe(modules: &Modules, queue: &QueueStatus) -> QueueFacts {
-    let (module, name) = (queue.name.module.to_string(), queue.name.queue.to_string());
+    let module = queue.name.module.to_string();
+    let name = queue.name.queue.to_string();
     let running = || modules.status(&module).filter(|status| status.state.has_run()).and_then(|it| it.module);
     let state = match (queue.is_paused, queue.has_runner) {
         (true, _) => QueueState::Paused,
@@ -102,14 +103,18 @@ pub(crate) async fn page(modules: &Modules, queue: &QueueFacts, query: JobQuery)
     }
     let invalid = || Problem::usage("the cursor is invalid; pass the `next` field of the previous page");
     let after = query.cursor.map(|cursor| JobId::parse(&cursor).ok_or_else(invalid)).transpose()?;
-    let (node, queue, state) = (modules.node(), name_of(queue), query.state.map(stored_state));
+    let node = modules.node();
+    let queue = name_of(queue);
+    let state = query.state.map(stored_state);
     let mut ids = node.jobs().ids(&queue, state, after, limit + 1);
     let has_more = ids.len() > limit;
     ids.truncate(limit);
     let next = ids.last().filter(|_| has_more).map(JobId::to_string);
-    let (replica, names) = (node.open().await.map_err(unavailable)?, node.names());
+    let replica = node.open().await.map_err(unavailable)?;
+    let names = node.names();
     blocking(move || {
-        let (names, mut jobs) = (names(), Vec::new());
+        let names = names();
+        let mut jobs = Vec::new();
         for name in ids.into_iter().map(|id| queue.job(id)) {
             // A job may have changed since the index saw it. A draft would keep each payload that it reads.
             let stored = Stored::read(&mut operator_draft(&replica), &name)?;
@@ -122,7 +127,8 @@ pub(crate) async fn page(modules: &Modules, queue: &QueueFacts, query: JobQuery)
 }
 
 pub(crate) async fn detail(modules: &Modules, queue: &QueueFacts, id: &str) -> Result<JobDetail, Problem> {
-    let (node, id) = (modules.node(), parse_id(id)?);
+    let node = modules.node();
+    let id = parse_id(id)?;
     let replica = node.open().await.map_err(unavailable)?;
     let names = node.names();
     let queue_name = name_of(queue);

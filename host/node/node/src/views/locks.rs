@@ -73,7 +73,8 @@ fn stuck_holds(holds: &[LockFacts], missing: &[String], now_ms: u64) -> Vec<Trou
 
 /// `missing` names the members that this node's recovery waits for.
 fn trouble(oldest: &LockFacts, names: u64, missing: &[String]) -> Trouble {
-    let (node, id) = (&oldest.node, oldest.node_id.get(..8).unwrap_or_default());
+    let node = &oldest.node;
+    let id = oldest.node_id.get(..8).unwrap_or_default();
     let example = format!("{} of {}", clip(&oldest.name, SHOWN_CHARS), oldest.module);
     let locked = match names {
         1 => format!("the name {example} stays locked"),

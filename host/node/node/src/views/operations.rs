@@ -125,7 +125,8 @@ impl State {
                 {
                     feed.allowance -= 1;
                     self.last_seq += 1;
-                    let (key, whole_key) = (preview(change.key.bytes()), escape(change.key.as_bytes()));
+                    let key = preview(change.key.bytes());
+                    let whole_key = escape(change.key.as_bytes());
                     feed.recent.push_front(Operation {
                         seq: self.last_seq,
                         time_ms: batch.hlc.ms(),

@@ -11,7 +11,8 @@ use serde_json::{Number, Value, json};
 
 pub(crate) async fn query(modules: &Supervisor, name: &str, query: SqlQuery) -> Result<SqlResult, Problem> {
     let parameters = query.parameters.as_deref().map_or(Ok(Vec::new()), parameters)?;
-    let (module, began) = (loaded(modules, name)?, Instant::now());
+    let module = loaded(modules, name)?;
+    let began = Instant::now();
     let (columns, rows) = if query.explain {
         let steps = modules.explain(&module, query.statement, parameters).await.map_err(problem)?;
         (vec!["plan".to_owned()], steps.into_iter().map(|step| vec![step.into()]).collect())
@@ -27,7 +28,8 @@ pub(crate) async fn checks(
     name: &str,
     query: ChecksQuery,
 ) -> Result<CheckResults, Problem> {
-    let (module, mut checks) = (loaded(modules, name)?, Vec::new());
+    let module = loaded(modules, name)?;
+    let mut checks = Vec::new();
     for check in module.grant().policy().checks().iter().filter(|it| !(it.settled && query.skip_settled)) {
         checks.push(run_check(modules, &module, check).await?);
     }

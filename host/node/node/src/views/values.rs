@@ -99,7 +99,8 @@ impl Explorer {
 
 /// The header of a batch and of the next few by the same writer; empty if the log does not have it.
 fn headers_from(replica: &Replica, batch: Dot, reads: &mut usize) -> Vec<BatchHeader> {
-    let (mut after, mut cursor) = (replica.vector(), None);
+    let mut after = replica.vector();
+    let mut cursor = None;
     after.set(batch.origin, batch.seq.saturating_sub(1));
     while let Ok(Told::Log(Some(page))) =
         replica.read(Read::Log { after: after.clone(), cursor, max_bytes: 64 << 10 })

@@ -99,8 +99,8 @@ async fn a_node_that_has_lost_its_manifest_keeps_the_chunks_until_it_comes_back(
 
     // The manifest reaches b. Then a loses it, as in a power cut.
     let a = world.node("a", &[&b]).await;
-    let (mut draft, mut sweep) =
-        (Draft::new(a.replica.reader(), 0), numax_blobs::Sweep::new(a.replica.clone()));
+    let mut draft = Draft::new(a.replica.reader(), 0);
+    let mut sweep = numax_blobs::Sweep::new(a.replica.clone());
     draft.load_inline(true);
     upload.publish(&mut draft, &mut sweep).unwrap();
     sweep.commit(draft.take()).await.unwrap();
@@ -123,7 +123,8 @@ async fn the_upload_of_a_lost_node_is_removed_when_that_node_is_retired() {
     let world = World::new();
     let a = world.node("a", &[]).await;
     let b = world.node("b", &[&a]).await;
-    let (upload, lost) = (begin(&b).await, b.replica.node());
+    let upload = begin(&b).await;
+    let lost = b.replica.node();
     a.reaches("uploads", 1).await;
     b.stop().await;
     drop(upload);

@@ -37,7 +37,8 @@ pub async fn three(world: &World) -> [Running; 3] {
 
 /// Starts a node without a cluster.
 pub async fn alone(world: &World, folder: &str, flags: &[(&'static str, &str)]) -> Result<Node, NodeError> {
-    let (datastore, file) = (world.path(folder).display().to_string(), world.path("empty.toml"));
+    let datastore = world.path(folder).display().to_string();
+    let file = world.path("empty.toml");
     std::fs::write(&file, "").unwrap();
     let flags = flags.iter().copied().chain([("--datastore-path", datastore.as_str())]);
     let flags = flags.map(|(name, value)| (name, vec![value.to_owned()])).collect();
@@ -65,7 +66,8 @@ fn entries(node: &Running, name: &str) -> Vec<Entry> {
 
 /// Commits an attempt as a process would that is killed before its vote.
 async fn abandon(node: &Running, name: &str, owner: &str) {
-    let (id, owner) = (AttemptId { run: 1, number: 1 }, owner.to_owned());
+    let id = AttemptId { run: 1, number: 1 };
+    let owner = owner.to_owned();
     let attempt = Entry {
         id,
         owner,
@@ -92,8 +94,9 @@ async fn racers_on_all_nodes_get_one_winner_for_each_key() {
     let d = start(&world, "d", "d", "a,b,c", &[&a]).await;
     let mut racers = JoinSet::new();
     for (racer, node) in (0..240).zip([&a, &b, &c, &d].into_iter().cycle()) {
-        let (node, name, owner) =
-            (node.node.clone(), format!("key {}", racer % 15), format!("racer {racer}"));
+        let node = node.node.clone();
+        let name = format!("key {}", racer % 15);
+        let owner = format!("racer {racer}");
         racers.spawn(async move { claim(&node, &name, &owner).await.then_some((name, owner)) });
     }
     let winners = Vec::from_iter(racers.join_all().await.into_iter().flatten());
@@ -150,7 +153,8 @@ async fn an_unconfirmed_mark_names_no_owner_until_its_vote_is_repeated() {
     let [a, b, c] = three(&world).await;
     for name in ["seat", "undecided"] {
         abandon(&c, name, "ada").await;
-        let (attempt, mut draft) = (entries(&c, name).remove(0), draft(&c));
+        let attempt = entries(&c, name).remove(0);
+        let mut draft = draft(&c);
         let mark = Edit::Mark { key: key(name), attempt, after: Default::default(), repeats: None };
         mark.apply(&c.replica.reader(), &mut draft).unwrap();
         c.replica.commit(draft.take()).await.unwrap();
@@ -258,7 +262,8 @@ async fn a_node_alone_needs_no_setting_and_a_cluster_names_it() {
 async fn a_claim_with_a_ttl_leaves_no_rows() {
     let world = World::new();
     let node = alone(&world, "a", &[]).await.unwrap();
-    let (replica, config) = (node.open().await.unwrap(), node.settings().borrow().clone());
+    let replica = node.open().await.unwrap();
+    let config = node.settings().borrow().clone();
     let a = Running { node, replica, config };
     assert!(claim(&a.node, "kept", "ada").await);
     assert_ne!(a.node.claim(key("token"), "ada".to_owned(), Some(500)).await, Ok(false));

@@ -191,7 +191,8 @@ async fn a_node_before_the_previous_release_is_refused_until_it_restarts() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_of_another_cluster_gets_nothing() {
-    let (world, elsewhere) = (World::new(), World::new());
+    let world = World::new();
+    let elsewhere = World::new();
     let a = world.node("a", &[]).await;
     let b = world.node("b", &[&a]).await;
     let foreign = elsewhere.node("foreign", &[&a]).await;
@@ -265,7 +266,8 @@ async fn a_copy_of_a_datastore_writes_under_another_name() {
     let a = world.node("a", &[&third]).await;
     a.increment("k", 1).await;
     third.reaches("k", 2).await;
-    let (node, origin) = (a.replica.node(), a.replica.origin());
+    let node = a.replica.node();
+    let origin = a.replica.origin();
     a.stop().await;
     let copy = Running::start(&world.path("copy"), &[&third], &[]).await.unwrap();
     copy.increment("k", 10).await;

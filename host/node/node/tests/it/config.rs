@@ -193,7 +193,8 @@ fn flag_over_variable_over_file_over_default_for_every_setting() {
             said.into_iter().next().map(|said| (said.words, said.source.to_string()))
         };
         let wanted = |word: &str, source: &str| Some((vec![word.to_owned()], source.to_owned()));
-        let (variable, flag) = ([(key.variable, in_variable)], [(key.flag, in_flag)]);
+        let variable = [(key.variable, in_variable)];
+        let flag = [(key.flag, in_flag)];
         let at = Some(file.clone());
         assert_eq!(strongest(&inputs(&flag, &variable, at.clone())), wanted(in_flag, key.flag));
         assert_eq!(strongest(&inputs(&[], &variable, at.clone())), wanted(in_variable, key.variable));

@@ -81,8 +81,10 @@ async fn timers_messages_and_members_reach_a_module_that_runs_on_two_of_five_nod
     let a = world.node("a", &[]).await;
     let b = world.node("b", &[&a]).await;
     let others = [world.node("c", &[&a]).await, world.node("d", &[&a]).await, world.node("e", &[&a]).await];
-    let (on_a, on_b) = (run(&a).await, run(&b).await);
-    let (id_a, id_b) = (a.replica.node(), b.replica.node());
+    let on_a = run(&a).await;
+    let on_b = run(&b).await;
+    let id_a = a.replica.node();
+    let id_b = b.replica.node();
     let runs_it =
         |peer: &PeerView| !peer.facts.is_empty() && peer.state == PeerState::Alive && peer.rtt.is_some();
     believes(&a, id_b, runs_it).await;

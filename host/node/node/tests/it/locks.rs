@@ -38,7 +38,8 @@ async fn is_refused(node: &Node, name: &str, reason: &str) {
 
 /// Commits a read-modify-write as a locked turn does, and returns the new number.
 async fn increment(node: &Node, name: &str) -> (u64, Option<Dot>) {
-    let (replica, key) = (node.open().await.unwrap(), Key::new(name.to_owned()).unwrap());
+    let replica = node.open().await.unwrap();
+    let key = Key::new(name.to_owned()).unwrap();
     let mut draft = Draft::new(replica.reader(), 0);
     draft.load_inline(true);
     let next = draft
@@ -187,7 +188,8 @@ async fn a_restored_holder_frees_its_lock_only_with_the_write_that_it_lost() {
     let share = lock(&d.node, "seat").await;
     d.node.snapshot().await.unwrap();
     assert_eq!(increment(&d.node, "seat").await.0, 1);
-    let (node, datastore) = (d.replica.node(), world.path("d"));
+    let node = d.replica.node();
+    let datastore = world.path("d");
     d.stop().await;
     drop(share);
     c.stop().await;

@@ -69,7 +69,8 @@ async fn each_version_starts_with_its_tables_and_unused_files_are_deleted() {
     site.modules.replace(site.module(USERS)).await.unwrap();
     assert!(site.modules.tables("app").unwrap().database.ready);
     site.assert_names("users", &["Ada"]).await;
-    let (first, rebuilds) = (databases(folder.path()), site.modules.tables("app").unwrap().database.rebuilds);
+    let first = databases(folder.path());
+    let rebuilds = site.modules.tables("app").unwrap().database.rebuilds;
     assert_eq!(first.len(), 1);
     let files = site.node.node.snapshot().await.unwrap().files;
     assert!(!files.is_empty() && !format!("{files:?}").contains("sqlite"), "{files:?}");

@@ -51,7 +51,8 @@ async fn planted(
 async fn keep_writing(node: &Running, done: &AtomicBool) {
     for turn in (0_u32..).take_while(|_| !done.load(Relaxed)) {
         let change = |draft: &mut Draft| {
-            let (busy, name) = (key("busy"), |offset: u32| ((turn + offset) % 20).to_string());
+            let busy = key("busy");
+            let name = |offset: u32| ((turn + offset) % 20).to_string();
             draft.counter_increment(&busy, 1).unwrap();
             draft.register_set(&key(&name(0)), turn.to_string().into()).unwrap();
             draft.register_clear(&key(&name(10))).unwrap();
@@ -73,7 +74,8 @@ async fn under_constant_writes_only_the_planted_row_is_reported() {
     let a = planted(&world, "a", &[("apples", "402")], &[]).await;
     let b = planted(&world, "b", &[("apples", "402")], &[&a]).await;
     let c = planted(&world, "c", &[("apples", "398")], &[&a, &b]).await;
-    let (view, done) = (facts(&a), AtomicBool::new(false));
+    let view = facts(&a);
+    let done = AtomicBool::new(false);
     let compare = async {
         eventually("both peers are compared", async || {
             view.compare().await.last.unwrap().compared == ["b", "c"]
@@ -121,7 +123,8 @@ async fn a_divergence_that_heals_by_itself_is_kept_as_healed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_peers_writes_show_in_every_view_with_bounded_size() {
     assert!(Kind::ALL.into_iter().chain(Kind::EXTENDED).map(Kind::config_name).eq(FAMILIES));
-    let (world, began) = (World::new(), now_ms());
+    let world = World::new();
+    let began = now_ms();
     let a = planted(&world, "a", &[("apples", "1")], &[]).await;
     let b = planted(&world, "b", &[("apples", "1")], &[&a]).await;
     let view = facts(&a);
@@ -154,7 +157,8 @@ async fn a_peers_writes_show_in_every_view_with_bounded_size() {
     let large = async || view.value_detail("registers".into(), r"\x1b[2J".into()).await;
     eventually("the value is flushed", async || large().await.is_ok()).await;
     assert_eq!(large().await.unwrap().summary.preview, r"\x07".repeat(49) + r"\x0…");
-    let (mut values, mut next) = (Vec::new(), Some(String::new()));
+    let mut values = Vec::new();
+    let mut next = Some(String::new());
     while let Some(cursor) = next {
         let page = view.summaries(SummaryQuery { cursor, ..SummaryQuery::default() }).await.unwrap();
         assert!(page.values.len() <= 50);

@@ -86,7 +86,8 @@ impl Running {
 
     /// Sets a register, in a batch of its own.
     pub async fn set(&self, key: &str, value: &str) {
-        let (replica, key) = (self.replica.clone(), Key::new(key.as_bytes().to_vec()).unwrap());
+        let replica = self.replica.clone();
+        let key = Key::new(key.as_bytes().to_vec()).unwrap();
         let value = value.to_owned();
         let batch = tokio::task::spawn_blocking(move || {
             // No guest's mark.
@@ -100,7 +101,8 @@ impl Running {
 
     /// What a register holds.
     pub async fn get(&self, key: &str) -> Option<String> {
-        let (reader, key) = (self.replica.reader(), Key::new(key.as_bytes().to_vec()).unwrap());
+        let reader = self.replica.reader();
+        let key = Key::new(key.as_bytes().to_vec()).unwrap();
         let value = tokio::task::spawn_blocking(move || {
             let mut draft = Draft::new(reader, 1);
             draft.load_inline(true);

@@ -105,7 +105,8 @@ pub(crate) fn installed_release(datastore: &Path, name: &str) -> Option<ReleaseR
 /// The contents of a stored version's component, policy, signature and the named static files. It skips what it cannot read.
 pub(crate) fn read_files(datastore: &Path, name: &str, id: &str, static_files: &[&String]) -> Vec<Bytes> {
     let Ok(Version { config, .. }) = ModuleStore::new(datastore, name).version(id) else { return Vec::new() };
-    let (policy, public) = (config.policy_path(), config.path.with_extension("public"));
+    let policy = config.policy_path();
+    let public = config.path.with_extension("public");
     let main = [numax_policy::signature::path_for(&policy), policy, config.path];
     let paths = main.into_iter().chain(static_files.iter().map(|path| public.join(path)));
     paths.filter_map(|path| Some(fs::read(path).ok()?.into())).collect()
@@ -167,7 +168,8 @@ impl ModuleStore {
         };
         // An earlier attempt may have left files of this release.
         self.discard(&id);
-        let (sha256, env) = (sha256(&upload.component), upload.env.clone());
+        let sha256 = sha256(&upload.component);
+        let env = upload.env.clone();
         self.write(&Manifest { id: id.clone(), sha256, env, variables, release }, upload).map_err(|error| {
             self.discard(&id);
             io::Error::other(format!("cannot store the upload in {}: {error}", self.folder.display()))
@@ -180,7 +182,8 @@ impl ModuleStore {
         // The manifest comes first: it proves that numax wrote the folder and may delete it.
         state_file::write(&folder.join(MANIFEST), manifest)?;
         let version = self.version(&manifest.id)?;
-        let (component, policy) = (&version.config.path, version.config.policy_path());
+        let component = &version.config.path;
+        let policy = version.config.policy_path();
         // A policy that serves static files needs the folder, even if it is empty.
         create_private_dir(&component.with_extension("public"))?;
         let mut files = vec![(component.clone(), &upload.component), (policy.clone(), &upload.policy)];
@@ -210,7 +213,8 @@ impl ModuleStore {
         };
         // A damaged version cannot be rewritten, and the next change deletes it.
         let Ok(mut manifest) = self.manifest(&previous) else { return Ok(()) };
-        let (old, new) = (std::mem::take(&mut manifest.env), self.manifest(&active)?.env);
+        let old = std::mem::take(&mut manifest.env);
+        let new = self.manifest(&active)?.env;
         for name in old.keys() {
             match new.get(name) {
                 Some(value) => manifest.env.extend([(name.clone(), value.clone())]),

@@ -10,7 +10,8 @@ use super::Supervisor;
 impl Supervisor {
     /// The name of the module that `wanted` stands for: its name, or the file name or canonical path of its component. Blocks.
     pub fn name_of(&self, wanted: String) -> Result<String, Problem> {
-        let (all, path) = (self.all(), Path::new(&wanted));
+        let all = self.all();
+        let path = Path::new(&wanted);
         let is_file = path.is_absolute() || path.extension().is_some_and(|it| it == "wasm" || it == "wat");
         if !is_file {
             return Ok(wanted);

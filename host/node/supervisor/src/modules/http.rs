@@ -69,8 +69,10 @@ impl Http {
         module: &ModuleConfig,
         policy: Option<PathBuf>,
     ) -> impl Future<Output = ()> + use<> {
-        let (http, announcing) = (self.clone(), self.announcing.clone().try_read_owned());
-        let (name, hosts) = (module.name(), module.hosts.clone());
+        let http = self.clone();
+        let announcing = self.announcing.clone().try_read_owned();
+        let name = module.name();
+        let hosts = module.hosts.clone();
         let last = Last::routes(&self.datastore, &name);
         // What is wrong with the policy is said when the module is loaded.
         let routes = move || Awaited {
@@ -99,7 +101,8 @@ impl Http {
 
     /// Notes the routes of a version that runs, for the next start.
     pub(super) async fn remember(&self, module: &Module) {
-        let (last, routes) = (Last::routes(&self.datastore, module.name()), served_routes(module).to_vec());
+        let last = Last::routes(&self.datastore, module.name());
+        let routes = served_routes(module).to_vec();
         if let Ok(Err(error)) = numax_tasks::spawn_blocking(move || last.write(&routes)).await {
             tracing::debug!(module = module.name(), %error, "cannot note the module's routes");
         }
@@ -173,7 +176,9 @@ impl Http {
         let had = |route: &&KeyPattern| awaited.get(module.name()).is_some_and(|own| own.keeps(route));
         for route in served_routes(module).iter().filter(|route| !had(route)) {
             if let Some((first, _)) = awaited.iter().find(|(_, other)| other.keeps(route)) {
-                let (route, first, second) = (route.to_string(), first.clone(), module.name().to_owned());
+                let route = route.to_string();
+                let first = first.clone();
+                let second = module.name().to_owned();
                 return Err(StartError::Route { route, first, second });
             }
         }
@@ -224,7 +229,8 @@ fn tell_of_nesting(inner: &Module, outer: &Module) {
     let is_all = |route: &KeyPattern| route.start().split_once('/').is_none_or(|(_, path)| path.is_empty());
     for route in served_routes(inner) {
         if let Some(within) = served_routes(outer).iter().find(|it| !is_all(it) && it.covers(route)) {
-            let (inner, outer) = (inner.name(), outer.name());
+            let inner = inner.name();
+            let outer = outer.name();
             tracing::info!(
                 "{inner} receives the requests for {route}, which is within the route {within} of {outer}"
             );
@@ -276,7 +282,8 @@ async fn listen(
 fn settings(config: &NodeConfig) -> HttpConfig {
     let default = HttpConfig::default();
     let bytes = |size: ByteSize| usize::try_from(size.0).unwrap_or(usize::MAX);
-    let (cert, key) = (config.http_cert.value.as_ref(), config.http_key.value.as_ref());
+    let cert = config.http_cert.value.as_ref();
+    let key = config.http_key.value.as_ref();
     HttpConfig {
         // One file may hold both. A key alone is then an error, and never plain HTTP.
         tls: cert.or(key).cloned().zip(key.or(cert).cloned()).map(|(cert, key)| TlsFiles { cert, key }),

@@ -100,7 +100,9 @@ pub struct Status {
 
 impl Status {
     pub(crate) fn new(state: State) -> Self {
-        let (trouble, module, config) = (None, None, None);
+        let trouble = None;
+        let module = None;
+        let config = None;
         Self {
             state,
             since: SystemTime::now(),
@@ -180,7 +182,8 @@ impl Kept {
         let module = self.loader.load(&config, now.module).await;
         self.set_refusal(module.as_ref().err().map(ToString::to_string));
         let module = module?;
-        let (stop, (tell, told)) = (self.stop.child_token(), oneshot::channel());
+        let stop = self.stop.child_token();
+        let (tell, told) = oneshot::channel();
         let waits = stop.clone().drop_guard();
         place.send(Next { config: Box::new(config), module, stop, tell });
         Ok(async move {
@@ -217,11 +220,15 @@ pub(super) fn keep(
 ) -> (Kept, impl Future<Output = ()>) {
     let (status, seen) =
         watch::channel(Status { config: Some(config.clone()), ..Status::new(State::Loading) });
-    let (status, (next, versions)) = (Arc::new(status), mpsc::channel(1));
+    let status = Arc::new(status);
+    let (next, versions) = mpsc::channel(1);
     let reports = Arc::downgrade(&status);
     let kept =
         Kept { name: config.name(), loader: loader.clone(), stop: stop.clone(), next, status: seen, reports };
-    let (first, reactive, running, backoff) = (Some(first), None, None, Backoff::new());
+    let first = Some(first);
+    let reactive = None;
+    let running = None;
+    let backoff = Backoff::new();
     let announced = http.announce(&config, Some(config.policy_path()));
     let jobs = loader.host.jobs().for_module();
     let keeper = Keeper { loader, http, config, first, stop, status, reactive, jobs, running, backoff };
@@ -325,7 +332,8 @@ impl Keeper {
             // Whoever hears it says it.
             Some(first) => drop(first.send(Err(error))),
             None => {
-                let (module, mut error) = (self.config.name(), error.to_string());
+                let module = self.config.name();
+                let mut error = error.to_string();
                 if error.len() > MAX_REPEATED {
                     error.truncate(error.floor_char_boundary(MAX_REPEATED));
                     error.push_str(" ... (`numax modules --json` has the rest)");
@@ -371,12 +379,14 @@ impl Keeper {
     /// Tries the next version. One that takes long gives way to a later one, which is returned.
     async fn replace(&mut self, next: Next, versions: &mut mpsc::Receiver<Next>) -> Option<Next> {
         let Next { config, module, stop, tell } = next;
-        let (name, mut later) = (module.name().to_owned(), None);
+        let name = module.name().to_owned();
+        let mut later = None;
         // It runs, or would be started again.
         let old = self.status.borrow().module.clone();
         let old = old.filter(|old| Diff::revokes(old.grant().policy(), module.grant().policy()));
         // A module can fail on purpose, to keep what it has. Other code may have failed for any reason.
-        let (restricts, revokes) = (old.is_some(), old.is_some_and(|old| old.has_code_of(&module)));
+        let restricts = old.is_some();
+        let revokes = old.is_some_and(|old| old.has_code_of(&module));
         // A node that cannot run a release keeps its old version.
         let revokes = revokes && config.release.is_none();
         // A revocation goes on when nobody waits for it any more: a module could outwait its operator.
@@ -424,7 +434,8 @@ impl Keeper {
             (self.config, self.backoff) = (*config, Backoff::new());
             self.status.send_modify(|status| {
                 let reloads = status.reloads + 1;
-                let (module, config) = (Some(module.clone()), Some(self.config.clone()));
+                let module = Some(module.clone());
+                let config = Some(self.config.clone());
                 let new = Status { module, config, ..Status::new(State::Running) };
                 *status =
                     Status { restarts: status.restarts, reloads, refused: status.refused.take(), ..new };
@@ -482,7 +493,8 @@ impl Keeper {
         // First, because what `init` writes stays.
         let claim = self.http.claim(module).await?;
         let job_grace = self.job_grace(module);
-        let (loader, kind) = (&self.loader, module.kind());
+        let loader = &self.loader;
+        let kind = module.kind();
         let runtime = loader.runtime().await?;
         if module.grant().policy().reaches_data() {
             // A command may end without it; this one would go on without what it is for.

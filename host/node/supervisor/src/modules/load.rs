@@ -141,15 +141,19 @@ impl Loader {
     }
 
     pub(super) async fn check_variables(&self, module: &str, names: &[String]) -> Result<(), ModuleError> {
-        let (sources, module, names) = (Sources::new(&self.config), module.to_owned(), names.to_vec());
+        let sources = Sources::new(&self.config);
+        let module = module.to_owned();
+        let names = names.to_vec();
         Ok(blocking(move || sources.read(&module, &names).map(drop)).await??)
     }
 
     pub(super) async fn accept_signature(&self, config: ModuleConfig) -> Result<(), ModuleError> {
         let verifier = Verifier::new(&self.current_config());
         blocking(move || {
-            let (name, policy_path) = (&config.name(), &config.policy_path());
-            let (policy, module) = (&config.read_policy()?, &Artifact::read_bytes(&config.path)?);
+            let name = &config.name();
+            let policy_path = &config.policy_path();
+            let policy = &config.read_policy()?;
+            let module = &Artifact::read_bytes(&config.path)?;
             let verified = verifier.verify(Subject { name, module, policy, policy_path })?;
             Ok(verified.map_or(Ok(()), |verified| verifier.accept(verified))?)
         })
@@ -210,7 +214,9 @@ async fn engine(config: &NodeConfig, cache_dir: Option<PathBuf>) -> Result<Engin
 /// If its file cannot be opened.
 pub async fn audit_log(config: &NodeConfig) -> Result<Option<Arc<AuditLog>>, HostError> {
     let Some(path) = &config.audit_log.value else { return Ok(None) };
-    let (file, size, source) = (path.clone(), config.audit_log_size.value.0, &config.audit_log.source);
+    let file = path.clone();
+    let size = config.audit_log_size.value.0;
+    let source = &config.audit_log.source;
     let opened = blocking(move || AuditLog::open(file, size)).await?;
     opened
         .map(Some)
@@ -244,14 +250,17 @@ async fn load_with_inputs(
         return Ok((blocking(move || artifact.load(&engine)).await??, inputs));
     }
     let structured_log = node.log_format.value == LogFormat::Json;
-    let (verifier, node) = (Verifier::new(node), node.clone());
+    let verifier = Verifier::new(node);
+    let node = node.clone();
     let loading = blocking(move || {
         let name = config.name();
-        let (policy, policy_path) = (config.read_policy(), config.policy_path());
+        let policy = config.read_policy();
+        let policy_path = config.policy_path();
         if let Some(warning) = config.policy_warning() {
             tracing::warn!("{name}: {warning}");
         }
-        let (policy, bytes) = (policy?, Artifact::read_bytes(&config.path)?);
+        let policy = policy?;
+        let bytes = Artifact::read_bytes(&config.path)?;
         let hash = sha256(&bytes);
         if let Some((guarantee, share)) = config.guarantee_percent.zip(policy.quotas().share_percent)
             && share < guarantee

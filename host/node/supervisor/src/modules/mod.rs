@@ -93,7 +93,8 @@ impl Supervisor {
         &self,
         config: ModuleConfig,
     ) -> impl Future<Output = Result<Module, ModuleError>> + Send + use<> {
-        let (name, (tell, first)) = (config.name(), oneshot::channel());
+        let name = config.name();
+        let (tell, first) = oneshot::channel();
         let mut kept = self.0.kept();
         if kept.contains_key(&name) {
             // It is heard below.

@@ -27,7 +27,8 @@ impl Supervisor {
         let files = || Some(stamps(&self.status(name)?.config?));
         let Some(mut loaded) = files() else { return };
         // Of what is so from the start its loading has warned.
-        let (mut last, mut is_warned) = (loaded, self.policy_warning(name).await.is_some());
+        let mut last = loaded;
+        let mut is_warned = self.policy_warning(name).await.is_some();
         let mut unchanged = 0u32;
         for look in (0..SOURCE_EVERY).cycle() {
             tokio::time::sleep(PAUSE).await;

@@ -12,7 +12,8 @@ use crate::deployments::module_name;
 impl ReleaseControl for Releases {
     async fn list(&self, module: Option<String>) -> Result<ReleaseList, Problem> {
         let is_asked = |name: &str| module.as_deref().is_none_or(|asked| asked == name);
-        let (catalog, mut modules) = (self.read_catalog(None).await?, Vec::new());
+        let catalog = self.read_catalog(None).await?;
+        let mut modules = Vec::new();
         for name in self.known_modules(&catalog).await?.into_iter().filter(|name| is_asked(name)) {
             modules.push(self.module_releases(&Known::read(self, &catalog, &name).await?, name));
         }

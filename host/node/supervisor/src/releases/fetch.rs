@@ -26,7 +26,8 @@ pub(super) async fn fetch(
 ) -> Result<Fetched, Problem> {
     let hash_all = move || BTreeMap::from_iter(given.into_iter().map(|bytes| (Hash::of(&bytes), bytes)));
     let mut files = numax_tasks::spawn_blocking(hash_all).await.map_err(unavailable)?;
-    let (statement, mut rest) = (release.statement(), content.hashes());
+    let statement = release.statement();
+    let mut rest = content.hashes();
     files.retain(|hash, _| rest.remove(hash));
     files.extend(Files::of(replica, &statement.module).read(rest).await.map_err(unavailable)?);
     let file = |hash: Hash| {

@@ -45,7 +45,8 @@ pub(super) async fn follow(releases: Releases, name: String, mut catalogs: watch
             Err(Failure::Variable(_)) => Some(TICK),
             Err(Failure::Other(_)) => Some(pause),
         };
-        let (ended, mut now) = (Instant::now(), before.clone());
+        let ended = Instant::now();
+        let mut now = before.clone();
         while now.is_like(&before) && retry_after.is_none_or(|after| ended.elapsed() < after) {
             if let Ok(Err(_)) = tokio::time::timeout(TICK, catalogs.changed()).await {
                 return;
@@ -95,7 +96,8 @@ struct Fingerprint {
 
 impl Fingerprint {
     async fn read(replica: &Replica, name: &str) -> Option<Self> {
-        let (moment, began) = (replica.reader().moment(), Instant::now());
+        let moment = replica.reader().moment();
+        let began = Instant::now();
         let hash = Files::of(replica, name).fingerprint().await.ok()?;
         // It reads two rows for each file. With thousands of files, this keeps it near 1% of a core.
         Some(Self { hash, moment, next_read: began + MAX_PAUSE.min(100 * began.elapsed()) })

@@ -13,7 +13,8 @@ use crate::modules::Status;
 impl Releases {
     /// The ignored releases that still matter, by module name.
     fn relevant_ignored_releases(&self) -> BTreeMap<String, Ignored> {
-        let (mut ignored, progress) = (self.ignored(), self.progress());
+        let mut ignored = self.ignored();
+        let progress = self.progress();
         ignored.retain(|name, ignored| {
             // The node may have published a release that the scanner has not seen yet.
             let is_replaced =
@@ -46,7 +47,8 @@ impl Releases {
                 true => "it keeps its old version",
                 false => "it has no version of the module",
             };
-            let (release, reason) = (reference(&ignored), reason(&ignored));
+            let release = reference(&ignored);
+            let reason = reason(&ignored);
             Trouble {
                 what: format!("it ignores release {release} of {name}, because {reason}; {effect}"),
                 next: next_step(&ignored),
@@ -69,7 +71,9 @@ pub(super) fn reason(ignored: &Ignored) -> String {
 }
 
 pub(super) fn next_step(ignored: &Ignored) -> String {
-    let (name, key, id) = (&ignored.statement().module, ignored.key, ignored.id());
+    let name = &ignored.statement().module;
+    let key = ignored.key;
+    let id = ignored.id();
     let remove = format!("`numax undeploy {name} --cluster --key FILE`");
     let replace = match ignored.content() {
         Some(_) => format!("deploy {name} again with --cluster, or remove it with {remove}"),

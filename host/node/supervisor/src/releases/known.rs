@@ -68,8 +68,10 @@ impl Known {
 
     /// The module name must have been validated.
     pub(super) async fn read(releases: &Releases, catalog: &Catalog, name: &str) -> Result<Self, Problem> {
-        let (datastore, module) = (releases.host().datastore().to_owned(), name.to_owned());
-        let (stored, trust) = (Self::stored(catalog, name), catalog.trust().clone());
+        let datastore = releases.host().datastore().to_owned();
+        let module = name.to_owned();
+        let stored = Self::stored(catalog, name);
+        let trust = catalog.trust().clone();
         blocking(move || stored.with_accepted(&trust, &datastore, &module)).await
     }
 
@@ -141,7 +143,8 @@ impl Releases {
 
     /// See [`known_modules`].
     pub(super) async fn known_modules(&self, catalog: &Catalog) -> Result<BTreeSet<String>, Problem> {
-        let (catalog, datastore) = (catalog.clone(), self.host().datastore().to_owned());
+        let catalog = catalog.clone();
+        let datastore = self.host().datastore().to_owned();
         numax_tasks::spawn_blocking(move || known_modules(&catalog, &datastore)).await.map_err(unavailable)
     }
 

@@ -31,7 +31,8 @@ impl Releases {
 }
 
 fn facts(release: &Record, signer: NodeId, lost: bool) -> ReleaseFacts {
-    let (statement, content) = (release.statement(), release.content());
+    let statement = release.statement();
+    let content = release.content();
     ReleaseFacts {
         number: statement.number,
         id: release.id().to_string(),

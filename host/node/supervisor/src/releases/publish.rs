@@ -36,8 +36,8 @@ impl Releases {
         change.refuse_configured()?;
         change.set_checks(checks);
         let catalog = self.read_catalog(Some(&catalog)).await?;
-        let (number, next) =
-            (release.statement().number, Known::read(self, &catalog, name).await?.next_number());
+        let number = release.statement().number;
+        let next = Known::read(self, &catalog, name).await?.next_number();
         if number < next {
             return Err(Problem::conflict(format!(
                 "release {number} of {name} is refused, because this node already knows release {}; \
@@ -45,7 +45,8 @@ impl Releases {
                 next - 1
             )));
         }
-        let (replica, mut is_published) = (self.release_replica().await?, false);
+        let replica = self.release_replica().await?;
+        let mut is_published = false;
         let store = |files| async {
             let stored = numax_releases::publish(&replica, &release, files).await;
             stored.map(drop).map_err(|error| unavailable(format!("cannot store the release: {error}")))

@@ -17,7 +17,8 @@ pub(super) async fn repair(releases: &Releases, earlier: &Catalog, release: &Rel
     if !releases.has_current_data() {
         return Ok(());
     }
-    let (name, replica) = (&release.statement().module, releases.release_replica().await?);
+    let name = &release.statement().module;
+    let replica = releases.release_replica().await?;
     let record_file = Hash::of(release.text().as_bytes());
     let mut needed = release.content().map(Content::hashes).unwrap_or_default();
     needed.insert(record_file);
@@ -29,7 +30,8 @@ pub(super) async fn repair(releases: &Releases, earlier: &Catalog, release: &Rel
         return Ok(());
     }
     let is_record_intact = is_listed && !missing.contains(&record_file);
-    let (datastore, owned) = (releases.host().datastore().to_owned(), release.clone());
+    let datastore = releases.host().datastore().to_owned();
+    let owned = release.clone();
     let read = move || {
         let statics = Vec::from_iter(owned.content().iter().flat_map(|content| content.files.keys()));
         let files = read_files(&datastore, &owned.statement().module, &owned.id().to_string(), &statics);

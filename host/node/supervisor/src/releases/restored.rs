@@ -73,7 +73,8 @@ fn describe(config: &NodeConfig, catalog: &Catalog, name: &str) -> std::io::Resu
     let in_backup = newest(&stored).cloned();
     let known = stored.with_accepted(catalog.trust(), datastore, name)?;
     let Some(newest) = newest(&known) else { return Ok(None) };
-    let (release, installed) = (reference(newest), installed_release(datastore, name));
+    let release = reference(newest);
+    let installed = installed_release(datastore, name);
     let is_accepted = Accepted::read(datastore, name)?.is_some_and(|it| it.record.id() == newest.id());
     let is_kept = is_accepted && in_backup.as_ref().is_none_or(|it| it.id() != newest.id());
 
@@ -132,7 +133,9 @@ impl RestoredRelease {
     }
 
     fn why_ignored(&self, ignored: &Ignored) -> String {
-        let (release, reason, next) = (reference(ignored), reason(ignored), next_step(ignored));
+        let release = reference(ignored);
+        let reason = reason(ignored);
+        let next = next_step(ignored);
         let outcome = match self.runs == Some(release.clone()) {
             true => format!("{} from its installed copy, but a new node will ignore it", self.outcome()),
             false => format!("{}: the node will ignore release {release}", self.outcome()),
@@ -150,7 +153,8 @@ impl RestoredRelease {
 }
 
 fn why_kept(kept: &Record, in_backup: Option<&Record>) -> String {
-    let (name, number) = (&kept.statement().module, kept.statement().number);
+    let name = &kept.statement().module;
+    let number = kept.statement().number;
     let remove = format!("`numax undeploy {name} --cluster --key FILE`");
     let has = match in_backup {
         Some(earlier) if earlier.content().is_some() => format!(

@@ -40,7 +40,8 @@ impl Releases {
     /// Follows the releases of the cluster until the modules are shut down.
     pub async fn follow(&self) {
         self.set_unread(true);
-        let (releases, followed) = (self.clone(), BTreeSet::new());
+        let releases = self.clone();
+        let followed = BTreeSet::new();
         let mut scanner = Scanner { releases, catalog: None, moment: None, followed, last_error: None };
         // A node that does not use releases is then ready as soon as its start-up ends.
         if self.trusted_keys().is_empty() {

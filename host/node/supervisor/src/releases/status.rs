@@ -50,7 +50,8 @@ impl Releases {
 
     /// Records why the current release does not run, and logs each new reason once.
     pub(super) fn report_release_failure(&self, release: &Release, problem: &Problem) {
-        let (name, wanted) = (&release.statement().module, reference(release));
+        let name = &release.statement().module;
+        let wanted = reference(release);
         let why = problem.detail.strip_prefix(&format!("{name}: ")).unwrap_or(&problem.detail);
         let mut is_new = false;
         self.update_progress(name, |mut progress| {
@@ -105,7 +106,8 @@ impl Releases {
     pub fn troubles(&self, modules: &BTreeMap<String, Status>) -> Vec<Trouble> {
         let mut troubles = self.ignored_release_troubles(modules);
         for (name, progress) in self.progress() {
-            let (wanted, lacks) = (&progress.wanted, lacks(&progress, modules.get(&name)));
+            let wanted = &progress.wanted;
+            let lacks = lacks(&progress, modules.get(&name));
             let what = match (&progress.failure, lacks) {
                 (Some(why), true) => {
                     Some(format!("it has no version of {name}, and cannot run release {wanted}: {why}"))

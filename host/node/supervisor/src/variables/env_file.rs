@@ -36,7 +36,8 @@ pub(super) fn parse(text: &str) -> Result<Entries, usize> {
 fn entry(line: &str) -> Option<(String, Entry)> {
     let exported = line.strip_prefix("export").filter(|rest| rest.starts_with([' ', '\t']));
     let (name, written) = exported.unwrap_or(line).split_once('=')?;
-    let (name, value) = (name.trim(), written.trim());
+    let name = name.trim();
+    let value = written.trim();
     let quote = value.chars().next().filter(|first| matches!(first, '"' | '\''));
     let value = match quote {
         Some(quote) => unquote(value.strip_prefix(quote)?, quote)?,

@@ -98,7 +98,9 @@ pub(crate) fn check_grants(module: &ModuleConfig, policy: &Policy) -> Result<(),
 /// # Errors
 /// If a variable is missing, empty or ambiguous, or its file cannot be read.
 pub fn resolve(node: &NodeConfig, module: &ModuleConfig) -> Result<Values, VariableError> {
-    let (sources, names, module) = (Sources::new(node), names(module), module.name());
+    let sources = Sources::new(node);
+    let names = names(module);
+    let module = module.name();
     let mut values = sources.read(&module, &names);
     for _ in 0..MAX_REREADS {
         if std::mem::replace(&mut values, sources.read(&module, &names)) == values {
@@ -144,7 +146,8 @@ impl Sources {
             return Err(VariableError::Name);
         }
         let in_file = if names.is_empty() { Entries::new() } else { self.read_env_file()? };
-        let (mut values, mut missing) = (Values::new(), Vec::new());
+        let mut values = Values::new();
+        let mut missing = Vec::new();
         for name in names {
             let value = match self.find(&format!("{module}.{name}"), &in_file)? {
                 None if !is_reserved(name) => self.find(name, &in_file)?,

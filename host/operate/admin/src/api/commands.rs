@@ -56,7 +56,8 @@ pub(super) async fn run_uploaded_command(
             node.run_upload(name, upload, input, output).await
         })));
     }
-    let ((out, stdout), (err, stderr)) = (channel(1), channel(1));
+    let (out, stdout) = channel(1);
+    let (err, stderr) = channel(1);
     let (exit_code, (stdout, more_out), (stderr, more_err)) =
         tokio::join!(node.run_upload(name, upload, input, [out, err]), collect(stdout), collect(stderr));
     json(&CommandResult { exit_code: exit_code?, stdout, stderr, truncated: more_out || more_err })
@@ -80,7 +81,8 @@ fn stream(running: Running) -> Response {
 
 /// Returns the output, and whether it was truncated.
 async fn collect(mut output: Receiver<Bytes>) -> (String, bool) {
-    let (mut kept, mut truncated) = (Vec::new(), false);
+    let mut kept = Vec::new();
+    let mut truncated = false;
     while let Some(bytes) = output.recv().await {
         kept.extend_from_slice(&bytes);
         truncated |= kept.len() > MAX_OUTPUT;

@@ -139,8 +139,8 @@ impl<S: Send + Sync> FromRequest<S> for ModuleForm {
         })?;
         let mut form = Self::default();
         while let Some(part) = parts.next_field().await.map_err(unreadable)? {
-            let (name, filename) =
-                (part.name().unwrap_or_default().to_owned(), part.file_name().map(str::to_owned));
+            let name = part.name().unwrap_or_default().to_owned();
+            let filename = part.file_name().map(str::to_owned);
             form.add(name, filename, part.bytes().await.map_err(unreadable)?).map_err(Problem::usage)?;
         }
         Ok(form)

@@ -122,7 +122,8 @@ struct Follower {
 
 impl Follower {
     async fn next_events(&mut self) -> Option<Vec<Result<Event, axum::Error>>> {
-        let (began, mut events) = (Instant::now(), Vec::new());
+        let began = Instant::now();
+        let mut events = Vec::new();
         while events.is_empty() {
             tokio::time::sleep(POLL_INTERVAL).await;
             let page = self.node.operations(&self.query).ok()?;

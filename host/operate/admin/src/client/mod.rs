@@ -228,7 +228,8 @@ impl Client {
     ) -> Result<()> {
         let call =
             Call::new(Method::GET, &["logs", "stream"]).query([("module", module), ("level", level)])?;
-        let (mut body, mut buffer) = (self.send(call).await?, BytesMut::new());
+        let mut body = self.send(call).await?;
+        let mut buffer = BytesMut::new();
         while let Some(frame) = body.frame().await {
             buffer.extend_from_slice(&frame?.into_data().unwrap_or_default());
             while let Some(end) = buffer.iter().position(|byte| *byte == b'\n') {
@@ -266,7 +267,8 @@ impl Client {
     }
 
     async fn stream_command(&self, call: Call, mut print: impl FnMut(u8, &[u8])) -> Result<i32> {
-        let (mut body, mut buffer) = (self.send(Call { accept: FRAMES, ..call }).await?, BytesMut::new());
+        let mut body = self.send(Call { accept: FRAMES, ..call }).await?;
+        let mut buffer = BytesMut::new();
         while let Some(Ok(frame)) = body.frame().await {
             buffer.extend_from_slice(&frame.into_data().unwrap_or_default());
             match commands::read(&mut buffer, &mut print) {

@@ -11,7 +11,8 @@ impl Client {
     /// Runs an undo, and passes all events but the last to `show`. Dropping the future ends the undo.
     pub async fn undo(&self, request: &UndoRequest, mut show: impl FnMut(UndoEvent)) -> Result<UndoSummary> {
         let call = Call::new(Method::POST, &["undo"]).json(request)?;
-        let (mut body, mut buffer) = (self.send(call).await?, BytesMut::new());
+        let mut body = self.send(call).await?;
+        let mut buffer = BytesMut::new();
         while let Some(frame) = body.frame().await {
             buffer.extend_from_slice(&frame?.into_data().unwrap_or_default());
             while let Some(end) = buffer.iter().position(|byte| *byte == b'\n') {

@@ -35,7 +35,8 @@ impl QueueList {
 
     /// `operand` names the queue in a command.
     fn why_jobs_wait(&self, queue: &QueueFacts, operand: &str, now_ms: u64) -> Option<Trouble> {
-        let (subject, module) = (queue.subject(), printable(&queue.module));
+        let subject = queue.subject();
+        let module = printable(&queue.module);
         let waiting = counted(queue.waiting + queue.running, "job is waiting", "jobs are waiting");
         let overdue = format!("a job in {subject} is overdue by {}", span(queue.lateness_ms(now_ms)));
         let cancel = format!("`numax jobs cancel --waiting --queue {operand}`");
@@ -67,7 +68,8 @@ mod tests {
     const NOW_MS: u64 = 3_600_000;
 
     fn mail(state: QueueState, due_ms: u64) -> QueueFacts {
-        let (module, queue) = ("shop".to_owned(), "mail".to_owned());
+        let module = "shop".to_owned();
+        let queue = "mail".to_owned();
         QueueFacts { module, queue, state, waiting: 2, oldest_due_ms: Some(due_ms), ..QueueFacts::default() }
     }
 

@@ -101,7 +101,8 @@ mod tests {
 
     #[test]
     fn a_histogram_is_written_in_its_unit() {
-        let (mut page, histogram) = (Page::default(), Histogram::default());
+        let mut page = Page::default();
+        let histogram = Histogram::default();
         histogram.record_many(Duration::from_micros(100), 5);
         page.histogram("t", "Help.").buckets(&[], &histogram, Duration::from_millis(1));
         assert!(page.text.contains("t_bucket{le=\"0.065536\"} 0\nt_bucket{le=\"0.131072\"} 5\n"));

@@ -23,7 +23,8 @@ pub(super) fn facts(page: &mut Page, list: &QueueList, now_ms: u64) {
         .value(u8::from(list.paused_after_restore));
     page.counter("numax_job_attempts_total", "Attempts on this node.");
     for queue in &list.queues {
-        let ([module, name], it) = (labels(queue), queue.attempts);
+        let [module, name] = labels(queue);
+        let it = queue.attempts;
         for (result, count) in
             [("done", it.done), ("later", it.later), ("retried", it.retried), ("failed", it.failed)]
         {

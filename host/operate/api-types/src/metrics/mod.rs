@@ -14,7 +14,9 @@ use format::Page;
 /// All metrics in Prometheus' text format.
 #[must_use]
 pub fn prometheus(source: &dyn RuntimeIntrospection) -> String {
-    let (mut page, facts, meters) = (Page::default(), source.node(), source.meters());
+    let mut page = Page::default();
+    let facts = source.node();
+    let meters = source.meters();
     node(&mut page, &facts);
     store(&mut page, &meters.store);
     snapshots(&mut page, &meters.snapshots);
@@ -32,8 +34,10 @@ pub fn prometheus(source: &dyn RuntimeIntrospection) -> String {
 }
 
 fn node(page: &mut Page, node: &NodeFacts) {
-    let (id, engine) = (node.id.as_deref().unwrap_or(""), node.engine.unwrap_or(""));
-    let (commit, date) = (node.commit, node.commit_date.unwrap_or(""));
+    let id = node.id.as_deref().unwrap_or("");
+    let engine = node.engine.unwrap_or("");
+    let commit = node.commit;
+    let date = node.commit_date.unwrap_or("");
     let labels =
         [("version", node.version), ("node", id), ("engine", engine), ("commit", commit), ("date", date)];
     page.gauge("numax_info", "Describes the node; always 1.").sample(&labels, 1);

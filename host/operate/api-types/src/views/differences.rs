@@ -44,7 +44,9 @@ impl ClusterFacts {
             next: format!("{remedy}; until then, the later clock wins concurrent writes"),
         };
         if wrong.is_empty() || 2 * wrong.len() >= clocks.len() {
-            let (ahead, behind, by) = (&ahead.name, &behind.name, skew(latest.abs_diff(earliest)));
+            let ahead = &ahead.name;
+            let behind = &behind.name;
+            let by = skew(latest.abs_diff(earliest));
             let what = format!("the clocks of {ahead} and {behind} differ: {ahead} is {by} ahead");
             return vec![trouble(what, "check both clocks")];
         }

@@ -16,7 +16,8 @@ impl ModuleFacts {
 
     /// What has gone wrong with the module, one sentence each. They may quote the guest.
     pub fn problems(&self) -> Vec<String> {
-        let (name, mut problems) = (&self.name, Vec::new());
+        let name = &self.name;
+        let mut problems = Vec::new();
         if let [.., failed @ (1..)] = self.answers {
             problems.push(format!("{name} responded with a 5xx status: {failed}× across all its versions"));
         }

@@ -92,7 +92,9 @@ impl Cluster {
     /// # Errors
     /// The node exits, its module fails or serves no HTTP, or the start takes too long.
     pub async fn start(&self, index: usize) -> Result<SocketAddr, String> {
-        let (node, name, began) = (&self.nodes[index], node_name(index), Instant::now());
+        let node = &self.nodes[index];
+        let name = node_name(index);
+        let began = Instant::now();
         let process = self.command(index).and_then(|mut command| Group::spawn(&mut command));
         node.process.replace(Some(process.map_err(|error| format!("cannot start {name}: {error}"))?));
         let mut failing_since = None;
@@ -135,7 +137,8 @@ impl Cluster {
     }
 
     fn command(&self, index: usize) -> io::Result<Command> {
-        let (name, public) = (node_name(index), self.relay.addresses());
+        let name = node_name(index);
+        let public = self.relay.addresses();
         let log = File::options().create(true).append(true).open(self.log_path(index))?;
         let mut command = Command::new(&self.program.path);
         command.args(&self.program.arguments);
@@ -205,7 +208,8 @@ impl Cluster {
 
     /// The complete lines that a node has logged since the last call.
     pub(crate) fn new_log_lines(&self, index: usize) -> String {
-        let (offset, mut bytes) = (&self.nodes[index].log_offset, Vec::new());
+        let offset = &self.nodes[index].log_offset;
+        let mut bytes = Vec::new();
         // After an error, the next call reads the same part again.
         let _ = File::open(self.log_path(index)).and_then(|mut log| {
             log.seek(SeekFrom::Start(offset.get()))?;

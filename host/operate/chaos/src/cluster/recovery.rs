@@ -24,7 +24,9 @@ impl Cluster {
     /// # Errors
     /// What was still missing at the time limit.
     pub async fn recover(&self) -> Result<Vec<Convergence>, String> {
-        let (began, mut target, mut missing) = (Instant::now(), None, "a node does not respond".to_owned());
+        let began = Instant::now();
+        let mut target = None;
+        let mut missing = "a node does not respond".to_owned();
         while let Some(left) = RECOVERY_TIMEOUT.checked_sub(began.elapsed()) {
             self.indexes().try_for_each(|index| self.check_alive(index))?;
             match timeout(left, self.try_recovered(&mut target)).await {

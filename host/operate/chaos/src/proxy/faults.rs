@@ -75,7 +75,9 @@ async fn discard(mut response: Response<Body>) {
 /// Reads the whole body. If it is too long, slow, broken or has trailers, the error is the request with its body intact.
 pub(super) async fn buffer(request: Request<Body>, limit: usize) -> Result<Request<Bytes>, Request<Body>> {
     let (head, mut body) = request.into_parts();
-    let (mut frames, mut bytes, deadline) = (Vec::new(), Vec::new(), Instant::now() + BODY_WAIT);
+    let mut frames = Vec::new();
+    let mut bytes = Vec::new();
+    let deadline = Instant::now() + BODY_WAIT;
     while let Ok(frame) = timeout_at(deadline, body.frame()).await {
         let Some(frame) = frame else { return Ok(Request::from_parts(head, bytes.into())) };
         let data = frame.as_ref().ok().and_then(|frame| frame.data_ref().cloned());

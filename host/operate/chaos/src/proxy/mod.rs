@@ -143,7 +143,8 @@ impl Proxy {
             _ => Some(self.send(node, request).await),
         };
         let response = response.ok_or_else(|| io::Error::other("an injected fault"))?;
-        let (status, requests) = (response.status().as_u16(), &mut self.0.lock().requests);
+        let status = response.status().as_u16();
+        let requests = &mut self.0.lock().requests;
         *requests.by_status.entry(status).or_default() += 1;
         requests.module_successes += u64::from(status < 400 && !is_file);
         Ok(response)
@@ -155,7 +156,8 @@ impl Proxy {
         for (node, backend) in backends.iter().enumerate().cycle().skip(first).take(backends.len()) {
             let Some(address) = backend.address else { continue };
             let Ok(stream) = TcpStream::connect(address).await else { continue };
-            let (is_write, began) = (!request.method().is_safe(), Instant::now());
+            let is_write = !request.method().is_safe();
+            let began = Instant::now();
             let result = forward(stream, request, Open::new(self, is_write.then_some(node))).await;
             return match result {
                 Ok(response) => {

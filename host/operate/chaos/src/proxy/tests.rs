@@ -27,9 +27,11 @@ async fn listen() -> (TcpListener, SocketAddr) {
 }
 
 async fn setup(fault: Option<FaultKind>) -> Setup {
-    let (proxy, (see, seen)) = (Proxy::new(3), unbounded_channel());
+    let proxy = Proxy::new(3);
+    let (see, seen) = unbounded_channel();
     for node in 0..3 {
-        let ((listener, address), see) = (listen().await, see.clone());
+        let (listener, address) = listen().await;
+        let see = see.clone();
         proxy.attach(node, Some(address));
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -187,7 +189,8 @@ async fn a_large_body_arrives_whole_and_once() {
 #[tokio::test]
 async fn bodies_stream_in_both_directions() {
     for fault in [None, Some(FaultKind::Duplicate)] {
-        let (setup, (write, mut chunks)) = (setup(fault).await, unbounded_channel::<&'static str>());
+        let setup = setup(fault).await;
+        let (write, mut chunks) = unbounded_channel::<&'static str>();
         let frames = stream::poll_fn(move |cx| chunks.poll_recv(cx));
         let body = StreamBody::new(frames.map(|text| Ok::<_, Infallible>(Frame::data(Bytes::from(text)))));
         write.send("one").unwrap();

@@ -23,7 +23,8 @@ struct Page {
 impl Page {
     /// Wraps `text`, and indents further lines as far as `start` reaches. A word that is longer than a line is split.
     fn hanging(&mut self, start: &str, text: &str) {
-        let (indent, mut start) = (start.chars().count(), start);
+        let indent = start.chars().count();
+        let mut start = start;
         let room = self.width.saturating_sub(indent).max(1);
         for line in wrap(&printable(text), room) {
             let letters = Vec::from_iter(line.chars());

@@ -184,7 +184,8 @@ impl Test<'_> {
     }
 
     async fn check_failure(&self, node: usize, client: &Client, check: CheckResult) -> Failure {
-        let (name, on) = (&check.name, node_name(node));
+        let name = &check.name;
+        let on = node_name(node);
         let failure = if check.outcome == CheckOutcome::Error {
             let error = check.error.as_deref().unwrap_or_default();
             Failure::new(FailureKind::CheckError, format!("the check `{name}` cannot run on {on}: {error}"))

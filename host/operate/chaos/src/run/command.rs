@@ -42,7 +42,8 @@ impl Test<'_> {
     }
 
     fn failure_before_faults(&self, ended: &Ended) -> Option<Failure> {
-        let (ending, has_sent) = (self.ending(ended), self.proxy.requests().total > 0);
+        let ending = self.ending(ended);
+        let has_sent = self.proxy.requests().total > 0;
         match ended.status {
             None => Some(Failure::new(FailureKind::CommandTimeout, format!("the command {ending}")).hint(
                 "numax chaos runs the command again and again, and one run must end before the first fault. \

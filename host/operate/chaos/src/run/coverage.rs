@@ -32,7 +32,8 @@ impl Test<'_> {
     /// Records the checks and tables that never had a row. Fails if that is true of all checks.
     #[expect(clippy::result_large_err, reason = "it runs once, at the end")]
     pub(super) fn require_rows(&self) -> Result<(), Failure> {
-        let (empty, mut report) = (self.empty_tables.borrow(), self.report.borrow_mut());
+        let empty = self.empty_tables.borrow();
+        let mut report = self.report.borrow_mut();
         let checks = &mut report.checks;
         for check in self.options.policy.checks() {
             let mut tables = self.options.check_tables.get(&check.name).into_iter().flatten();

@@ -66,7 +66,8 @@ impl Test<'_> {
             end_ms: None,
             requests: 0,
         });
-        let (open, before) = (self.proxy.open(), self.proxy.requests().total);
+        let open = self.proxy.open();
+        let before = self.proxy.requests().total;
         let count_requests = || {
             let arrived = self.proxy.requests().total - before;
             if let Some(fault) = self.report.borrow_mut().faults.last_mut() {

@@ -16,9 +16,10 @@ impl Test<'_> {
         }
         let queues = client.queues().await.ok()?.queues;
         let sum = |count: fn(&QueueFacts) -> u64| queues.iter().map(count).sum::<u64>();
-        let (mut report, mut seen) = (self.report.borrow_mut(), self.seen_attempts.borrow_mut());
-        let (jobs, (finished, retried)) =
-            (report.jobs.get_or_insert_default(), seen.entry(node).or_default());
+        let mut report = self.report.borrow_mut();
+        let mut seen = self.seen_attempts.borrow_mut();
+        let jobs = report.jobs.get_or_insert_default();
+        let (finished, retried) = seen.entry(node).or_default();
         let growth = |seen: &mut u64, now: u64| now.saturating_sub(std::mem::replace(seen, now.max(*seen)));
         *jobs = Jobs {
             finished: jobs.finished + growth(finished, sum(|queue| queue.attempts.done)),

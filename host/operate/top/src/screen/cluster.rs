@@ -107,7 +107,8 @@ pub(super) fn draw_safeguards(frame: &mut Frame, area: Rect, safeguards: &[Strin
 /// Each node's lag and version vector, with as many writers as fit the width.
 pub(super) fn vectors(cluster: &ClusterFacts, selected: Option<usize>, width: u16) -> List {
     let mut writers = cluster.writers();
-    let (all, fitting) = (writers.len(), usize::from(width.saturating_sub(40) / 10));
+    let all = writers.len();
+    let fitting = usize::from(width.saturating_sub(40) / 10);
     writers.truncate(fitting);
     let row = |node: &ClusterNode| {
         let batches =

@@ -139,8 +139,8 @@ fn totals(app: &App) -> Line<'static> {
 
 fn tabs(current: View) -> Line<'static> {
     let tab = |view: View| {
-        let (number, name) =
-            (text(format!(" {} ", view as usize + 1)).cyan(), text(format!("{} ", view.name())));
+        let number = text(format!(" {} ", view as usize + 1)).cyan();
+        let name = text(format!("{} ", view.name()));
         [number, name].map(|part| if view == current { part.cyan().bold().reversed() } else { part })
     };
     View::ALL.into_iter().flat_map(tab).collect()

@@ -62,13 +62,14 @@ impl Chart {
     /// A bar shows the highest of the samples that it covers.
     fn draw(self, frame: &mut Frame, area: Rect) {
         let highest = |values: &[f64]| values.iter().copied().fold(0.0, f64::max);
-        let (peak, period) = (highest(&self.values), span(self.values.len() as u64 * SAMPLE_SECONDS * 1000));
+        let peak = highest(&self.values);
+        let period = span(self.values.len() as u64 * SAMPLE_SECONDS * 1000);
         let scale = Line::from(format!(" last {period}, peak {} ", (self.format)(peak)));
         let block = panel(self.title).title_bottom(scale.right_aligned());
         let [words, plot] =
             Layout::vertical([Constraint::Length(1), Constraint::Fill(1)]).areas(block.inner(area));
-        let (per_bar, eighths) =
-            (self.values.len().div_ceil(plot.width.max(1).into()), u64::from(plot.height) * 8);
+        let per_bar = self.values.len().div_ceil(plot.width.max(1).into());
+        let eighths = u64::from(plot.height) * 8;
         let bars = self
             .values
             .chunks(per_bar)

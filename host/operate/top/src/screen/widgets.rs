@@ -60,7 +60,8 @@ impl Detail {
     /// Draws from line `scroll` on. Returns that line, limited to the length of the text.
     pub(super) fn draw(&self, frame: &mut Frame, area: Rect, scroll: usize) -> usize {
         let title = fit_middle(text(&self.title), area.width.saturating_sub(4).into());
-        let (mut lines, mut block) = (self.wrapped(area), panel(&title.content));
+        let mut lines = self.wrapped(area);
+        let mut block = panel(&title.content);
         let hidden = lines.len().saturating_sub(block.inner(area).height.into());
         if scroll < hidden {
             block = block.title_bottom(Line::from(format!(" {} more ", hidden - scroll)).right_aligned());
@@ -72,7 +73,8 @@ impl Detail {
 
 /// Wraps at spaces where it can. ratatui has no stable way to count wrapped lines, which scrolling needs.
 fn wrap(line: &Line, width: usize) -> Vec<Line<'static>> {
-    let (mut lines, mut current) = (Vec::new(), Line::default());
+    let mut lines = Vec::new();
+    let mut current = Line::default();
     for span in &line.spans {
         for word in span.content.split_inclusive(' ') {
             let is_too_long = Span::raw(word).width() > width;

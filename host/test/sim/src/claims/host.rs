@@ -23,7 +23,8 @@ impl World<'_> {
         let config =
             numax_locks::Config { claims: config, lineage: voter.lineage, planted: self.holders.planted };
         let protocol = Locks::new(config, machine.rng.next_u64());
-        let (peers, edits) = (BTreeSet::new(), BTreeMap::new());
+        let peers = BTreeSet::new();
+        let edits = BTreeMap::new();
         voter.process = Some(Process { protocol, timer: u64::MAX, peers, inspection: None, edits });
         self.step_claims(node, Event::Timer);
     }

@@ -182,7 +182,8 @@ fn random(world: &mut World<'_>, mut voters: VoterList, rng: &mut ChaCha8Rng) ->
 
 fn fault(world: &mut World<'_>, voters: &mut VoterList, rng: &mut ChaCha8Rng) {
     let nodes = world.nodes.len();
-    let (node, down) = (rng.random_range(0..nodes), rng.random_range(50..2_500));
+    let node = rng.random_range(0..nodes);
+    let down = rng.random_range(50..2_500);
     // Claims survive the loss of one voter's disk at a time, and one change of the list at a time.
     let is_whole =
         world.owners.machines.iter().all(|machine| machine.voters == *voters) && world.are_all_settled();

@@ -21,7 +21,8 @@ impl Family for Counter {
     }
 
     fn run(&self, draft: &mut Draft, _: u64, call: &Call, deeds: &mut Deeds) -> Result<(), DraftError> {
-        let (key, by) = (call.key()?, u64::from(call.amount));
+        let key = call.key()?;
+        let by = u64::from(call.amount);
         let before = with_rows(draft, |draft| draft.counter_value(&key))?;
         with_rows(draft, |draft| draft.counter_increment(&key, by))?;
         let after = with_rows(draft, |draft| draft.counter_value(&key))?;
@@ -53,7 +54,8 @@ impl Family for PnCounter {
     }
 
     fn run(&self, draft: &mut Draft, _: u64, call: &Call, deeds: &mut Deeds) -> Result<(), DraftError> {
-        let (key, by) = (call.key()?, u64::from(call.amount));
+        let key = call.key()?;
+        let by = u64::from(call.amount);
         match call.verb {
             "increment" => {
                 with_rows(draft, |draft| draft.pn_counter_increment(&key, by))?;

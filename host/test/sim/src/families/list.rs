@@ -27,7 +27,8 @@ impl Family for List {
     }
 
     fn run(&self, draft: &mut Draft, _: u64, call: &Call, deeds: &mut Deeds) -> Result<(), DraftError> {
-        let (key, value) = (call.key()?, call.value());
+        let key = call.key()?;
+        let value = call.value();
         let all = entries(draft, &key)?;
         let at = |item: u32| all.get(usize::try_from(item).unwrap_or(0) % all.len().max(1)).map(|(id, _)| id);
         let named = at(call.item);

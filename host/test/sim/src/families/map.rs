@@ -22,7 +22,9 @@ impl Family for Map {
     }
 
     fn run(&self, draft: &mut Draft, _: u64, call: &Call, deeds: &mut Deeds) -> Result<(), DraftError> {
-        let (key, field, value) = (call.key()?, call.item(), call.value());
+        let key = call.key()?;
+        let field = call.item();
+        let value = call.value();
         let mut did = |field: Bytes, deed| deeds.did(Kind::Map, &key, field, deed);
         match call.verb {
             "set" => {

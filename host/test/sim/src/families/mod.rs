@@ -186,7 +186,8 @@ pub(crate) fn all_pages<T>(
     draft: &mut Draft,
     mut page: impl FnMut(&mut Draft, &Range) -> Result<Page<T>, DraftError>,
 ) -> Result<Vec<T>, DraftError> {
-    let (mut all, mut rest) = (Vec::new(), Range::default());
+    let mut all = Vec::new();
+    let mut rest = Range::default();
     loop {
         let found = with_rows(draft, |draft| page(draft, &rest))?;
         all.extend(found.items);

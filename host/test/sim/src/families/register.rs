@@ -22,7 +22,8 @@ impl Family for Register {
     }
 
     fn run(&self, draft: &mut Draft, _: u64, call: &Call, deeds: &mut Deeds) -> Result<(), DraftError> {
-        let (key, value) = (call.key()?, call.value());
+        let key = call.key()?;
+        let value = call.value();
         let deed = match call.verb {
             "set" => {
                 with_rows(draft, |draft| draft.register_set(&key, value.clone()))?;

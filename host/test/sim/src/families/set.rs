@@ -23,7 +23,8 @@ impl Family for Set {
     }
 
     fn run(&self, draft: &mut Draft, number: u64, call: &Call, deeds: &mut Deeds) -> Result<(), DraftError> {
-        let (key, element) = (call.key()?, call.item());
+        let key = call.key()?;
+        let element = call.item();
         match call.verb {
             "add" => add(draft, &key, element, deeds)?,
             "unique" => add(draft, &key, Bytes::from(number.to_string()), deeds)?,

@@ -134,7 +134,8 @@ impl Document {
             None => self.first,
         };
         let mut other = after(left, &self.units);
-        let (mut passed, mut open) = (BTreeSet::new(), BTreeSet::new());
+        let mut passed = BTreeSet::new();
+        let mut open = BTreeSet::new();
         while let Some(place) = other.filter(|place| Some(*place) != right) {
             let Some(found) = self.units.get(place) else { return false };
             passed.insert(place);
@@ -182,11 +183,13 @@ impl Document {
 
 /// The units of a Yjs update (version 1), and the names of those that it deletes; none if it is not one of plain text.
 fn read(update: &[u8]) -> Option<(Vec<Unit>, Vec<Id>)> {
-    let (mut units, mut deleted) = (Vec::new(), Vec::new());
+    let mut units = Vec::new();
+    let mut deleted = Vec::new();
     let mut input = update;
     for _ in 0..number(&mut input)? {
         let count = number(&mut input)?;
-        let (client, mut clock) = (number(&mut input)?, number(&mut input)?);
+        let client = number(&mut input)?;
+        let mut clock = number(&mut input)?;
         for _ in 0..count {
             let info = byte(&mut input)?;
             if info == 10 {
@@ -197,7 +200,8 @@ fn read(update: &[u8]) -> Option<(Vec<Unit>, Vec<Id>)> {
                 true => Some(Some((number(&mut input)?, number(&mut input)?))),
                 false => Some(None),
             };
-            let (mut left, right) = (id(info & 0x80 != 0)?, id(info & 0x40 != 0)?);
+            let mut left = id(info & 0x80 != 0)?;
+            let right = id(info & 0x40 != 0)?;
             if info & 0xc0 == 0 {
                 number(&mut input)?;
                 bytes(&mut input)?;
@@ -217,7 +221,8 @@ fn read(update: &[u8]) -> Option<(Vec<Unit>, Vec<Id>)> {
     for _ in 0..number(&mut input)? {
         let client = number(&mut input)?;
         for _ in 0..number(&mut input)? {
-            let (from, len) = (number(&mut input)?, number(&mut input)?);
+            let from = number(&mut input)?;
+            let len = number(&mut input)?;
             deleted.extend((from..from + len).map(|clock| (client, clock)));
         }
     }

@@ -103,7 +103,8 @@ impl World<'_> {
         };
         let mut is_drained = |world: &mut Self| {
             let jobs = left(world);
-            let (id, now_ms) = (world.nodes.get(operator).map(|it| it.id), world.clocks(operator).wall_ms);
+            let id = world.nodes.get(operator).map(|it| it.id);
+            let now_ms = world.clocks(operator).wall_ms;
             for (name, stored) in &jobs {
                 if stored.as_ref().is_some_and(|stored| stored.progress.state == State::Failed) {
                     world.system_turn(operator, Commit::Request, |draft| {
@@ -122,7 +123,8 @@ impl World<'_> {
             jobs.is_empty() && world.agree() && world.members().into_iter().all(is_idle)
         };
         if !self.wait_until(500, &mut is_drained) && self.oracle.violations.is_empty() {
-            let (jobs, nodes) = (left(self), self.disagreement());
+            let jobs = left(self);
+            let nodes = self.disagreement();
             let facts =
                 Vec::from_iter(self.workers.machines.iter().flat_map(|it| &it.worker).map(|worker| {
                     let status = worker.scheduler.status();

@@ -60,9 +60,12 @@ fn stored_numbers(draft: &mut Draft, name: &JobName) -> Result<Vec<Number>, Draf
 impl World<'_> {
     /// A request reaches a node. Returns the number of its turn, which is also that of its job.
     pub(super) fn request(&mut self, node: usize, request: Request) -> Number {
-        let (number, now_ms) = (self.next_turn(), self.clocks(node).wall_ms);
+        let number = self.next_turn();
+        let now_ms = self.clocks(node).wall_ms;
         let Some(host) = self.nodes.get_mut(node).filter(|host| host.paused.is_none()) else { return number };
-        let (own, token, key) = (host.id, host.rng.next_u64(), request.key.map(|key| key.to_string()));
+        let own = host.id;
+        let token = host.rng.next_u64();
+        let key = request.key.map(|key| key.to_string());
         let random = host.rng.random();
         let id = key.as_ref().map_or_else(|| JobId::generate(now_ms, random), |key| JobId::of_key(WORK, key));
         let name = work_queue().job(id);
@@ -135,7 +138,8 @@ impl World<'_> {
     }
 
     pub(super) fn start_handler(&mut self, node: usize, attempt: Attempt) {
-        let (run, job) = (self.next_turn(), number_of(&attempt.payload));
+        let run = self.next_turn();
+        let job = number_of(&attempt.payload);
         self.trace.note((self.now, "run", node, job, attempt.number));
         let is_repeat = self.workers.history.start_run((&attempt.name, job), (run, node), self.now);
         match self.check_start(node, job, &attempt).and(is_repeat) {
@@ -163,7 +167,8 @@ impl World<'_> {
         let config = self.workers.queues.get(&*attempt.name.queue.queue).cloned().unwrap_or_default();
         let others = self.worker(node).into_iter().flat_map(|worker| worker.runs.values());
         let running = others.filter(|other| other.name.queue == attempt.name.queue).count();
-        let (handler, now_ms) = (self.workers.handlers.get(&job), self.clocks(node).wall_ms);
+        let handler = self.workers.handlers.get(&job);
+        let now_ms = self.clocks(node).wall_ms;
         let stored = self.with_draft(node, |_, draft| Stored::read(draft, &attempt.name)).ok().flatten();
         let due_ms = stored.filter(|it| it.job.due_ms > it.job.enqueued_ms).map(|it| it.job.due_ms);
         let is_exact = self.workers.is_calm && attempt.remember_ms == 0;
@@ -180,7 +185,8 @@ impl World<'_> {
 
     pub(super) fn end_handler(&mut self, node: usize, run: u64) {
         let Some(attempt) = self.worker(node).and_then(|worker| worker.runs.remove(&run)) else { return };
-        let (job, now_ms) = (number_of(&attempt.payload), self.clocks(node).wall_ms);
+        let job = number_of(&attempt.payload);
+        let now_ms = self.clocks(node).wall_ms;
         let handler = self.workers.handlers.get_mut(&job);
         let ending = handler.and_then(|handler| {
             let ending = handler.endings.pop_front();
@@ -188,8 +194,8 @@ impl World<'_> {
             ending
         });
         let is_separate = self.workers.planted == Some(Planted::FinishSeparately);
-        let (number, last_turn) =
-            (self.next_turn(), |outcome| Commit::LastTurn(run, attempt.clone(), outcome));
+        let number = self.next_turn();
+        let last_turn = |outcome| Commit::LastTurn(run, attempt.clone(), outcome);
         let submitted = match ending.unwrap_or(Ending::Done) {
             Ending::Done => {
                 self.guest_turn((node, number), &attempt.name, last_turn(Outcome::Done), |draft| {
@@ -232,8 +238,8 @@ impl World<'_> {
     }
 
     pub(super) fn finish_separately(&mut self, node: usize, run: u64, attempt: Attempt) {
-        let (now_ms, commit) =
-            (self.clocks(node).wall_ms, Commit::LastTurn(run, attempt.clone(), Outcome::Done));
+        let now_ms = self.clocks(node).wall_ms;
+        let commit = Commit::LastTurn(run, attempt.clone(), Outcome::Done);
         self.system_turn(node, commit, |draft| attempt.done(draft, now_ms));
     }
 

@@ -29,7 +29,8 @@ const ANNOUNCEMENT_MS: u64 = 2_000;
 impl World<'_> {
     pub(crate) fn start_jobs(&mut self, node: usize) {
         let Some(core) = self.core(node).filter(|_| !self.workers.machines.is_empty()) else { return };
-        let (durable, now) = (core.vector(), self.clocks(node));
+        let durable = core.vector();
+        let now = self.clocks(node);
         let replacements = core.reader().moment().replacements;
         let is_joining = durable.is_empty();
         self.workers.history.note_change(self.now);

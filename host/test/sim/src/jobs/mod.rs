@@ -99,7 +99,9 @@ pub fn run(seed: u64, story: Story, planted: Option<Planted>) -> (Counts, Outcom
 pub fn run_all(only: Option<Story>, first_seed: u64, seeds: u64, threads: usize, is_verbose: bool) -> bool {
     let mut is_good = true;
     for (name, story) in Story::ALL.into_iter().filter(|(_, story)| only.is_none_or(|only| only == *story)) {
-        let (mut runs, mut repeats, mut broken) = (0, 0, 0);
+        let mut runs = 0;
+        let mut repeats = 0;
+        let mut broken = 0;
         let done = |(counts, Outcome { seed, violations, .. }): (Counts, Outcome)| {
             if is_verbose {
                 println!("{name}, seed {seed}: {counts:?}");

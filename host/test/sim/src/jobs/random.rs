@@ -67,8 +67,8 @@ pub(super) fn restarts(world: &mut World<'_>, rng: &mut ChaCha8Rng) {
     for round in 0..ROUNDS / 2 {
         burst(world, round, rng);
         world.wait(rng.random_range(0..100));
-        let (node, down) =
-            (rng.random_range(0..world.nodes.len()), *[100, 3_000, 70_000].choose(rng).unwrap_or(&0));
+        let node = rng.random_range(0..world.nodes.len());
+        let down = *[100, 3_000, 70_000].choose(rng).unwrap_or(&0);
         let how = if rng.random_bool(0.5) { Crash::Process } else { Crash::Power(rng.random()) };
         world.take(&Step::Crash { node, how, after: 0, down });
         burst(world, round, rng);
@@ -79,7 +79,8 @@ pub(super) fn restarts(world: &mut World<'_>, rng: &mut ChaCha8Rng) {
 pub(super) fn all_faults(world: &mut World<'_>, voters: &VoterList, rng: &mut ChaCha8Rng) {
     // With every fault in every run, one would hide another.
     let count = rng.random_range(1..=FAULTS.len());
-    let (faults, nodes) = (FAULTS.into_iter().sample(rng, count), world.nodes.len());
+    let faults = FAULTS.into_iter().sample(rng, count);
+    let nodes = world.nodes.len();
     let join_round = rng.random_range(0..ROUNDS / 2);
     for round in 0..ROUNDS {
         if round == join_round && world.nodes.last().is_some_and(|host| host.gone) {
@@ -116,7 +117,8 @@ fn burst(world: &mut World<'_>, round: u64, rng: &mut ChaCha8Rng) -> usize {
         let cancels = key.is_some() && rng.random_bool(0.4);
         let delay_ms = if rng.random_bool(0.5) { 0 } else { up_to_one_of(&[50, 5_000, 40_000], rng) };
         let enqueues = (!cancels || rng.random_bool(0.6)).then(|| (delay_ms, handler(rng)));
-        let (needs_majority, rolls_back) = (rng.random_bool(0.1), rng.random_bool(0.05));
+        let needs_majority = rng.random_bool(0.1);
+        let rolls_back = rng.random_bool(0.05);
         world.request(node, Request { key, cancels, enqueues, needs_majority, rolls_back });
         world.wait(up_to_one_of(&[3, 30], rng));
     }
@@ -138,7 +140,8 @@ fn up_to_one_of(limits: &[u64], rng: &mut ChaCha8Rng) -> u64 {
 }
 
 fn inject(world: &mut World<'_>, fault: Fault, node: usize, voters: &VoterList, rng: &mut ChaCha8Rng) {
-    let (nodes, down) = (world.nodes.len(), 50 + up_to_one_of(&[2_500, 2_500, 50_000], rng));
+    let nodes = world.nodes.len();
+    let down = 50 + up_to_one_of(&[2_500, 2_500, 50_000], rng);
     match fault {
         Fault::Partition => {
             let count = rng.random_range(0..nodes / 2);

@@ -99,7 +99,8 @@ impl World<'_> {
 
     /// Ends the faults. Checks that every name becomes free, that a turn then succeeds on every node, and what the nodes hold.
     pub(super) fn check_locks_recover(&mut self, voters: &VoterList) {
-        let (members, retired) = (self.members(), self.holders.retired.clone());
+        let members = self.members();
+        let retired = self.holders.retired.clone();
         retired.iter().for_each(|&node| self.take(&Step::Leave { node }));
         // The only node that knew of a retirement may have been retired too. The operator then repeats the command.
         members.iter().take(1).for_each(|node| self.learn_retirements(*node, &retired));
@@ -153,7 +154,8 @@ impl World<'_> {
         if !is_free {
             let turns =
                 Vec::from_iter(self.open_turns().map(|(number, turn)| (number, turn.node, turn.stage)));
-            let (left, nodes) = (self.members().first().map(|node| rows(self, *node)), self.disagreement());
+            let left = self.members().first().map(|node| rows(self, *node));
+            let nodes = self.disagreement();
             self.oracle.violation(
                 "progress",
                 format!("{when}, the rows {left:?} and the turns {turns:?} remain; {nodes}"),

@@ -121,7 +121,8 @@ impl World<'_> {
     }
 
     fn membership(&self, node: usize) -> Option<Membership> {
-        let (life, machine) = (self.nodes.get(node)?.life.as_ref()?, self.holders.machines.get(node)?);
+        let life = self.nodes.get(node)?.life.as_ref()?;
+        let machine = self.holders.machines.get(node)?;
         let alive = life.cluster.membership().members().filter(|(_, member)| member.state().lives());
         // A node cannot list its retirements. It looks up those nodes that it has met, or whose batches it has.
         let writers = BTreeSet::from_iter(life.store.core.vector().iter().map(|(origin, _)| origin.node));

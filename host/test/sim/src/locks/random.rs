@@ -52,7 +52,8 @@ pub(super) fn tell(world: &mut World<'_>, mut voters: VoterList, rng: &mut ChaCh
     // With every fault in every run, one would hide another.
     let count = rng.random_range(1..=FAULTS.len());
     let faults = FAULTS.into_iter().sample(rng, count);
-    let (nodes, names) = (world.nodes.len(), rng.random_range(1..=NAMES.len()));
+    let nodes = world.nodes.len();
+    let names = rng.random_range(1..=NAMES.len());
     let join_round = rng.random_range(0..ROUNDS / 2);
     for round in 0..ROUNDS {
         if round == join_round && world.nodes.last().is_some_and(|machine| machine.gone) {
@@ -86,7 +87,8 @@ pub(super) fn tell(world: &mut World<'_>, mut voters: VoterList, rng: &mut ChaCh
 
 /// Begins turns on the first `names` names, several on one node at times. Retired nodes get their share.
 fn burst(world: &mut World<'_>, names: usize, rng: &mut ChaCha8Rng) -> Vec<u64> {
-    let (mut turns, mut node) = (Vec::new(), 0);
+    let mut turns = Vec::new();
+    let mut node = 0;
     for index in 0..rng.random_range(1..8) {
         if index == 0 || rng.random_bool(0.5) {
             node = rng.random_range(0..world.nodes.len());
@@ -128,7 +130,8 @@ fn aim_at_holder(world: &mut World<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
 }
 
 fn inject(world: &mut World<'_>, fault: Fault, node: usize, voters: &mut VoterList, rng: &mut ChaCha8Rng) {
-    let (nodes, down) = (world.nodes.len(), rng.random_range(50..2_500));
+    let nodes = world.nodes.len();
+    let down = rng.random_range(50..2_500);
     match fault {
         Fault::Partition => {
             let count = rng.random_range(1..=nodes / 2);

@@ -196,7 +196,8 @@ fn crowd(world: &mut World<'_>) {
     for line in world.plan.lines.clone() {
         world.net.slow(line, 2, 10_000);
     }
-    let (mut clients, mut confirmed) = (vec![0_u64; nodes * CLIENTS_PER_NODE], vec![0_u64; nodes]);
+    let mut clients = vec![0_u64; nodes * CLIENTS_PER_NODE];
+    let mut confirmed = vec![0_u64; nodes];
     let end = world.now + 8_000;
     while world.now < end {
         for (client, turn) in clients.iter_mut().enumerate() {
@@ -209,7 +210,8 @@ fn crowd(world: &mut World<'_>) {
         }
         world.wait(5);
     }
-    let (counts, total) = (world.holders.counts, confirmed.iter().sum::<u64>());
+    let counts = world.holders.counts;
+    let total = confirmed.iter().sum::<u64>();
     if counts.refused + counts.unconfirmed > 0
         || confirmed.iter().any(|count| 2 * count * nodes as u64 <= total)
     {

@@ -28,7 +28,8 @@ fn counter_key(name: u64) -> Key {
 
 /// The increments of some names that a datastore shows.
 pub(super) fn read_counters(core: &Core, names: &[u64]) -> Result<BTreeSet<Increment>, DraftError> {
-    let (draft, mut all) = (&mut Draft::new(core.reader(), 0), BTreeSet::new());
+    let draft = &mut Draft::new(core.reader(), 0);
+    let mut all = BTreeSet::new();
     for name in names {
         let elements =
             all_pages(draft, |draft, range| draft.set_elements(&counter_key(*name), range, 1_000))?;
@@ -115,8 +116,10 @@ impl World<'_> {
         if turn.guest == Guest::Read {
             return Ok(());
         }
-        let (mut draft, seen) = (Draft::new(core.reader(), 0), core.rows_vector().clone());
-        let (mut deeds, mut wrote) = (run_turn(&mut draft, number, &[])?, Vec::new());
+        let mut draft = Draft::new(core.reader(), 0);
+        let seen = core.rows_vector().clone();
+        let mut deeds = run_turn(&mut draft, number, &[])?;
+        let mut wrote = Vec::new();
         for &name in &turn.names {
             let last = turn.observation.saw.iter().rfind(|it| it.name == name).map_or(0, |it| it.number);
             let increment = Increment { name, number: last + 1, turn: number };
@@ -181,7 +184,8 @@ impl World<'_> {
     }
 
     pub(super) fn confirmed(&mut self, share: u64, result: Result<(), String>) {
-        let (number, holders) = (share / SHARES, &mut self.holders);
+        let number = share / SHARES;
+        let holders = &mut self.holders;
         self.trace.note((self.now, "lock", share, result.is_ok()));
         let Some(mut turn) = holders.turns.remove(&number) else { return };
         turn.confirmations += 1;

@@ -92,7 +92,8 @@ impl Lines {
         }
         let mut at = about(rng, 10_000);
         while weather.faults && at < end {
-            let (from, to) = (rng.random_range(0..nodes), rng.random_range(0..nodes));
+            let from = rng.random_range(0..nodes);
+            let to = rng.random_range(0..nodes);
             let fails = lines.one_way.entry((from, to)).or_default();
             if fails.last().is_none_or(|(_, until)| *until < at) {
                 fails.push((at, at + rng.random_range(1_000..60_000)));
@@ -127,7 +128,8 @@ impl Lines {
     /// How long a packet takes.
     pub(super) fn delay(&self, from: usize, to: usize, rng: &mut ChaCha8Rng) -> u64 {
         let place = |node: usize| self.places.get(node).copied().unwrap_or_default();
-        let (from, to) = (place(from), place(to));
+        let from = place(from);
+        let to = place(to);
         let far = u64::from(from.0.abs_diff(to.0) + from.1.abs_diff(to.1));
         let waits = if rng.random_range(0..200) == 0 { rng.random_range(50..250) } else { about(rng, 4) };
         1 + far + waits

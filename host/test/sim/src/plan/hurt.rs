@@ -222,7 +222,8 @@ fn bad_syncs(plan: &mut Plan, often: u64, rng: &mut ChaCha8Rng) {
 
 fn slow_syncs(plan: &mut Plan, often: u64, rng: &mut ChaCha8Rng) {
     for at in plan.times(every(8_000, often), rng) {
-        let (by, lasts) = (one_of(rng, &[10, 200, 3_000]), rng.random_range(500..10_000));
+        let by = one_of(rng, &[10, 200, 3_000]);
+        let lasts = rng.random_range(500..10_000);
         let node = any_node(plan, rng);
         plan.put(at, Step::SlowSync { node, by, lasts });
     }
@@ -362,8 +363,10 @@ fn comings_and_goings(plan: &mut Plan, _: u64, rng: &mut ChaCha8Rng) {
         }
     }
     let at = |rng: &mut ChaCha8Rng| rng.random_range(1_000..plan.active_ms);
-    let (wiped, left, first, second) =
-        (at(rng), at(rng), rng.random_range(0..nodes), rng.random_range(0..nodes));
+    let wiped = at(rng);
+    let left = at(rng);
+    let first = rng.random_range(0..nodes);
+    let second = rng.random_range(0..nodes);
     if rng.random() {
         plan.put(wiped, Step::Wipe { node: first });
     }

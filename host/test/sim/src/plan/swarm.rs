@@ -154,7 +154,8 @@ impl Taste {
             chosen = chosen.saturating_sub(*weight);
             here
         })?;
-        let (key, item) = (rng.random_range(0..self.keys), rng.random_range(0..self.items));
+        let key = rng.random_range(0..self.keys);
+        let item = rng.random_range(0..self.items);
         let large = rng.random_range(0..100) < self.large;
         let amount = if large { rng.random_range(500..3_000) } else { rng.random_range(0..100) };
         Some(Call { family, verb, key, item, amount })
@@ -170,7 +171,8 @@ fn lines(nodes: usize, rng: &mut ChaCha8Rng) -> Vec<Pair> {
         _ => {
             lines.extend((1..nodes).map(|a| (a, rng.random_range(0..a))));
             for _ in 0..nodes / 2 {
-                let (a, b) = (rng.random_range(0..nodes), rng.random_range(0..nodes));
+                let a = rng.random_range(0..nodes);
+                let b = rng.random_range(0..nodes);
                 if a != b && !lines.contains(&(a, b)) && !lines.contains(&(b, a)) {
                     lines.push((a, b));
                 }
@@ -193,7 +195,9 @@ mod tests {
 
     #[test]
     fn all_steps_verbs_and_sizes_occur_and_every_cluster_is_connected() {
-        let (mut kinds, mut verbs, mut sizes) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+        let mut kinds = BTreeSet::new();
+        let mut verbs = BTreeSet::new();
+        let mut sizes = BTreeSet::new();
         for seed in 0..400 {
             let plan = Plan::new(seed, Scenario::Mix, None);
             sizes.insert(plan.nodes.len());

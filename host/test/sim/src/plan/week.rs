@@ -76,7 +76,8 @@ fn nights(plan: &mut Plan, node: usize, rng: &mut ChaCha8Rng) {
 
 /// The clock goes a little too fast or too slow, and is now and then set right again.
 fn drift(plan: &mut Plan, node: usize, rng: &mut ChaCha8Rng) {
-    let (by, mut wrong) = (rng.random_range(-DRIFT..=DRIFT), 0);
+    let by = rng.random_range(-DRIFT..=DRIFT);
+    let mut wrong = 0;
     for hour in 1..DAYS * 24 {
         let at = hour * HOUR + rng.random_range(0..HOUR / 2);
         let right = rng.random_range(0..24) == 0;
@@ -106,7 +107,8 @@ fn power_cuts(plan: &mut Plan, rng: &mut ChaCha8Rng) {
     for _ in 0..rng.random_range(0..4) {
         let node = rng.random_range(0..plan.nodes.len());
         let how = if rng.random() { Crash::Process } else { Crash::Power(rng.random()) };
-        let (after, down) = (rng.random_range(0..30), rng.random_range(MINUTE..3 * HOUR));
+        let after = rng.random_range(0..30);
+        let down = rng.random_range(MINUTE..3 * HOUR);
         plan.put(rng.random_range(HOUR..DAYS * DAY), Step::Crash { node, how, after, down });
     }
 }

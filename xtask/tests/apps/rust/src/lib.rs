@@ -32,7 +32,8 @@ fn handle(request: Request) -> Result<Response> {
             Err("no tea left")?
         }
         ["address", name] => {
-            let (client, query) = (numax::info::client_address(), request.query::<String>("q")?);
+            let client = numax::info::client_address();
+            let query = request.query::<String>("q")?;
             format!("{} {name} {}", client.ok_or("no client")?, query.unwrap_or_default()).into_response()
         }
         ["locks"] => (0..101).try_for_each(|n| numax::turn::lock_here(n.to_string()))?.into_response(),

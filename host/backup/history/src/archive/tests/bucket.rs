@@ -8,8 +8,10 @@ use super::*;
 #[test]
 fn a_bucket_is_written_pruned_and_read_across_an_outage() {
     let Some(mut server) = S3Server::start() else { return };
-    let (dir, clocks) = (tempfile::tempdir().unwrap(), Clocks::new());
-    let (url, variables) = (server.url("shop").parse().unwrap(), S3Server::variables().into_iter().collect());
+    let dir = tempfile::tempdir().unwrap();
+    let clocks = Clocks::new();
+    let url = server.url("shop").parse().unwrap();
+    let variables = S3Server::variables().into_iter().collect();
     let location = Repository::open(&url, &variables, &dir.path().join("scratch")).unwrap();
     assert!(Archive::open(&location, id(1)).unwrap().is_none());
     let node = Node::open(&dir.path().join("node"), 1, &location, &clocks);

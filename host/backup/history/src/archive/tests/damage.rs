@@ -13,8 +13,10 @@ fn any_damaged_file_is_named_and_the_datastore_is_unchanged() {
     let at_ms = world.clocks.now();
     node.write();
     node.close();
-    let (archive, datastore) = (world.archive_dir(1), world.datastore(1));
-    let (intact, before) = (files(&archive), files(&datastore));
+    let archive = world.archive_dir(1);
+    let datastore = world.datastore(1);
+    let intact = files(&archive);
+    let before = files(&datastore);
     assert_eq!(intact.keys().filter(|path| path.extension().is_some_and(|it| it == "log")).count(), 2);
     for (path, content) in &intact {
         let mut altered = content.clone();
@@ -44,7 +46,8 @@ fn any_damaged_file_is_named_and_the_datastore_is_unchanged() {
 fn the_writer_changes_nothing_while_the_index_is_missing_damaged_or_newer() {
     let world = World::new();
     let node = world.start(1);
-    let (index, written) = (world.archive_dir(1).join("index.json"), node.write());
+    let index = world.archive_dir(1).join("index.json");
+    let written = node.write();
     let good = fs::read_to_string(&index).unwrap();
     for (content, words) in [
         (None, "it is missing"),

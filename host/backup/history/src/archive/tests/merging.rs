@@ -7,7 +7,8 @@ use crate::archive::Verdict::{Covered, Empty, Later, Revoked, RolledBack, Unused
 
 /// Two nodes that share one write. Each then makes one that the other never gets, and both are lost.
 fn lose_two_nodes(world: &World) -> u64 {
-    let (one, two) = (world.start(1), world.start(2));
+    let one = world.start(1);
+    let two = world.start(2);
     let shared = one.write();
     two.fetch(&one);
     for node in [one, two] {
@@ -27,7 +28,8 @@ fn neither_an_empty_nor_a_lagging_node_hides_writes() {
     let world = World::new();
     let shared = lose_two_nodes(&world);
     fs::remove_dir_all(world.datastore(1)).unwrap();
-    let (_same_key, _new_key) = (world.start(1), world.start(3));
+    let _same_key = world.start(1);
+    let _new_key = world.start(3);
     assert_eq!(world.merged(None).unwrap(), (3, vec![Used, Empty, Used, Empty]));
     assert_eq!(world.merged(Some(world.clocks.now())).unwrap().0, 3);
     assert_eq!(world.merged(Some(shared)).unwrap(), (1, vec![Covered, Later, Used, Later]));
@@ -54,7 +56,8 @@ fn a_replacement_that_wrote_before_any_restore_is_merged() {
 #[test]
 fn archives_without_writes_and_those_of_unrelated_nodes_are_refused() {
     let world = World::new();
-    let (one, two) = (world.start(1), world.start(2));
+    let one = world.start(1);
+    let two = world.start(2);
     assert!(refusal(&world, None).contains("no archive has writes"));
     for node in [&one, &two] {
         node.write();
@@ -123,7 +126,8 @@ fn a_node_that_was_seeded_into_a_running_cluster_is_no_rollback() {
 fn an_old_node_that_returns_after_a_rollback_counts_again() {
     let world = World::new();
     world.restore(3, Some(lose_two_nodes(&world))).unwrap();
-    let (new, old) = (world.start(3), world.start(2));
+    let new = world.start(3);
+    let old = world.start(2);
     new.fetch(&old);
     new.archive();
     old.write();
@@ -245,7 +249,8 @@ fn a_rollback_holds_although_a_clock_was_ahead_before_it() {
 #[test]
 fn a_damaged_archive_fails_the_restore_only_if_no_other_has_its_writes() {
     let world = World::new();
-    let (one, two) = (world.start(1), world.start(2));
+    let one = world.start(1);
+    let two = world.start(2);
     one.write();
     two.fetch(&one);
     [&one, &two].into_iter().for_each(Node::archive);
@@ -259,13 +264,15 @@ fn a_damaged_archive_fails_the_restore_only_if_no_other_has_its_writes() {
 /// The writes are in the first snapshots only, so no replay of a log could merge them.
 #[test]
 fn a_merge_equals_the_state_that_the_nodes_would_have_reached() {
-    let (world, mut random) = (World::new(), ChaCha8Rng::seed_from_u64(7));
+    let world = World::new();
+    let mut random = ChaCha8Rng::seed_from_u64(7);
     let nodes =
         [1, 2, 3].map(|number| Node::open(&world.datastore(number), number, &world.location, &world.clocks));
     for step in 0..240 {
-        let (node, name) = (&nodes[random.random_range(0..3)], random.random_range(0..6).to_string());
-        let (mut draft, value) =
-            (draft(&node.replica), vec![random.random::<u8>(); random.random_range(1..3000)]);
+        let node = &nodes[random.random_range(0..3)];
+        let name = random.random_range(0..6).to_string();
+        let mut draft = draft(&node.replica);
+        let value = vec![random.random::<u8>(); random.random_range(1..3000)];
         world.clocks.pass(1);
         match random.random_range(0..8) {
             0 => draft.counter_increment(&key("n"), 1),

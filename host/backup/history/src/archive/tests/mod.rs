@@ -133,8 +133,10 @@ impl Node {
 }
 
 fn writer(replica: &Replica, location: &Repository, clocks: &Clocks) -> Writer {
-    let (monotonic, began) = (clocks.monotonic_ms.clone(), clocks.monotonic_ms.load(Ordering::SeqCst));
-    let (node, [for_facts, for_retired]) = (replica.node(), [clocks.clone(), clocks.clone()]);
+    let monotonic = clocks.monotonic_ms.clone();
+    let began = clocks.monotonic_ms.load(Ordering::SeqCst);
+    let node = replica.node();
+    let [for_facts, for_retired] = [clocks.clone(), clocks.clone()];
     let options = WriterOptions {
         schedule: Schedule { period: DAY, snapshot_bytes: 1000 },
         cluster: None,
@@ -204,7 +206,8 @@ fn periods(location: &Repository, node: u8) -> Vec<Period> {
 
 /// Every file below a folder, by its relative path.
 fn files(root: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let (mut found, mut dirs) = (BTreeMap::new(), vec![root.to_owned()]);
+    let mut found = BTreeMap::new();
+    let mut dirs = vec![root.to_owned()];
     while let Some(dir) = dirs.pop() {
         for path in fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()) {
             if path.is_dir() {

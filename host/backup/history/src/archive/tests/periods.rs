@@ -8,7 +8,8 @@ use crate::archive::Copied;
 
 #[test]
 fn a_restore_equals_the_datastore_at_that_time_across_snapshots_and_a_restart() {
-    let (world, mut moments) = (World::new(), Vec::new());
+    let world = World::new();
+    let mut moments = Vec::new();
     for _ in 0..2 {
         let node = world.start(1);
         for number in 0..25 {
@@ -31,7 +32,8 @@ fn a_restore_equals_the_datastore_at_that_time_across_snapshots_and_a_restart() 
 #[test]
 fn a_batch_that_arrives_after_later_snapshots_counts_from_its_own_time() {
     let world = World::new();
-    let (node, peer) = (world.start(1), world.start(2));
+    let node = world.start(1);
+    let peer = world.start(2);
     let written = peer.write();
     for _ in 0..30 {
         node.write();
@@ -47,13 +49,15 @@ fn a_batch_that_arrives_after_later_snapshots_counts_from_its_own_time() {
 fn a_restore_starts_a_new_period_and_the_old_one_stays_readable() {
     let world = World::new();
     let node = world.start(1);
-    let (first, second) = (node.write(), node.write());
+    let first = node.write();
+    let second = node.write();
     node.archive();
     node.close();
     world.restore(1, Some(first)).unwrap();
     world.clocks.pass(HOUR_MS);
     let node = world.start(1);
-    let (restarted, third) = (world.clocks.now(), node.write());
+    let restarted = world.clocks.now();
+    let third = node.write();
     node.archive();
     let [old, new] = periods(&world.location, 1)[..] else { unreachable!("there are two periods") };
     assert_eq!((old.to_ms, new.from_ms), (second + 1000, restarted));
@@ -65,7 +69,8 @@ fn a_restore_starts_a_new_period_and_the_old_one_stays_readable() {
 #[test]
 fn rows_that_bypass_the_log_leave_a_gap_from_the_last_write_of_a_peer() {
     let world = World::new();
-    let (node, peer) = (world.start(1), world.start(2));
+    let node = world.start(1);
+    let peer = world.start(2);
     let last = peer.write();
     node.fetch(&peer);
     node.archive();
@@ -130,7 +135,8 @@ fn log_that_was_trimmed_anyway_is_a_gap_that_a_snapshot_ends() {
 #[test]
 fn nodes_share_a_location_with_each_other_and_with_ordinary_snapshots() {
     let world = World::new();
-    let (one, two) = (world.start(1), world.start(2));
+    let one = world.start(1);
+    let two = world.start(2);
     let both = one.write();
     one.archive();
     two.fetch(&one);

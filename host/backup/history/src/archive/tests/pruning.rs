@@ -18,7 +18,8 @@ fn the_whole_period_stays_readable_and_only_own_files_are_removed() {
     let world = World::new();
     let node = world.start(1);
     let mut written = run(&node, 2);
-    let (first, second) = (world.archive_dir(1).join("000001"), world.archive_dir(1).join("000002"));
+    let first = world.archive_dir(1).join("000001");
+    let second = world.archive_dir(1).join("000002");
     // One has a name that the index lists, and one the name of the next log file.
     let foreign = ["000000.log", "000001.log", "notes.txt"];
     foreign.iter().for_each(|name| fs::write(first.join(name), [b'x'; 100]).unwrap());
@@ -86,7 +87,8 @@ fn an_idle_node_needs_no_file_older_than_one_and_a_half_periods() {
 fn the_archive_of_a_lost_volume_stays_until_the_node_has_its_writes_or_it_is_deleted() {
     for catches_up in [true, false] {
         let world = World::new();
-        let (node, peer) = (world.start(1), world.start(2));
+        let node = world.start(1);
+        let peer = world.start(2);
         run(&node, 2);
         peer.fetch(&node);
         node.close();
@@ -113,7 +115,9 @@ fn the_archive_of_a_lost_volume_stays_until_the_node_has_its_writes_or_it_is_del
 #[test]
 fn a_retired_nodes_archive_goes_after_a_period_of_uptime_unless_it_is_the_last_copy() {
     let world = World::new();
-    let (node, handed_over, lost) = (world.start(1), world.start(2), world.start(3));
+    let node = world.start(1);
+    let handed_over = world.start(2);
+    let lost = world.start(3);
     run(&handed_over, 2);
     node.fetch(&handed_over);
     run(&lost, 2);
@@ -124,7 +128,8 @@ fn a_retired_nodes_archive_goes_after_a_period_of_uptime_unless_it_is_the_last_c
         node.archive();
     };
     survey(&node);
-    let (right_ms, before) = (world.clocks.now(), files(&world.archive_dir(2)));
+    let right_ms = world.clocks.now();
+    let before = files(&world.archive_dir(2));
     world.clocks.jump_to(right_ms + 1000 * 24 * HOUR_MS);
     node.writer.prune_retired().unwrap();
     assert!(files(&world.archive_dir(2)) == before);

@@ -155,9 +155,11 @@ impl Writer {
     /// The rows cannot be read, or the location cannot be written.
     pub fn snapshot(&self) -> Result<(), ArchiveError> {
         let Some((span, rows)) = self.update(|index| self.begin_span(index))? else { return Ok(()) };
-        let (engine, facts) = (Some(self.replica.engine()), Some(self.facts.lock().cluster.clone()));
+        let engine = Some(self.replica.engine());
+        let facts = Some(self.facts.lock().cluster.clone());
         let options = CreateOptions { engine, cluster: self.options.cluster.clone(), facts };
-        let (folder, is_closed) = (span.folder(&self.folder), || self.replica.is_closed());
+        let folder = span.folder(&self.folder);
+        let is_closed = || self.replica.is_closed();
         let snapshot = folder.create_until(&rows, self.replica.node(), span.from_ms, &options, &is_closed)?;
         drop(rows);
         // Written again, so that a rule which deletes old objects does not reach the file.
@@ -236,8 +238,10 @@ impl Writer {
         if self.replica.transfer_state().is_some() {
             return Ok((Copied::InTransfer, None));
         }
-        let (began_ms, position) = (self.now_ms(), self.replica.readable_position());
-        let (archive, generation) = (index.id, self.replica.generation());
+        let began_ms = self.now_ms();
+        let position = self.replica.readable_position();
+        let archive = index.id;
+        let generation = self.replica.generation();
         let is_replaced = std::mem::replace(&mut index.generation, generation) != generation;
         let Some(span) = index.open_span() else { return Ok((Copied::NeedsSnapshot, Some(position))) };
         // After a restore or a power cut, the archive can have batches that the datastore has lost.
@@ -294,7 +298,9 @@ impl Writer {
 
     /// Writes the next log file of a span. Returns the latest time of its batches, but no later one than now.
     fn append(&self, archive: Token, span: &mut Span, batches: &[Bytes]) -> Result<u64, ArchiveError> {
-        let (now_ms, mut latest_ms, mut taken) = (self.now_ms(), 0, Vec::with_capacity(batches.len()));
+        let now_ms = self.now_ms();
+        let mut latest_ms = 0;
+        let mut taken = Vec::with_capacity(batches.len());
         for batch in batches {
             let header = BatchHeader::peek(batch).map_err(ArchiveError::datastore)?;
             // An abandoned state transfer leaves batches in the log that come again once their dependencies are there.
@@ -314,7 +320,8 @@ impl Writer {
         if taken.is_empty() {
             return Ok(latest_ms);
         }
-        let (folder, file) = (span.folder(&self.folder), span.file(archive, span.files));
+        let folder = span.folder(&self.folder);
+        let file = span.file(archive, span.files);
         let content = file.encode(&taken)?;
         folder.objects().check_room(content.len() as u64)?;
         folder.objects().write(&file.name(), content)?;

@@ -25,7 +25,8 @@ pub struct LastCopy {
 
 impl LastCopy {
     fn of(node: NodeId, folder: &Repository, spans: &[Span]) -> Option<Self> {
-        let (first, last) = (spans.first()?, spans.last()?);
+        let first = spans.first()?;
+        let last = spans.last()?;
         Some(Self { node, place: first.folder(folder).to_string(), to_ms: last.to_ms.max(first.from_ms) })
     }
 }
@@ -130,7 +131,8 @@ impl Writer {
         let mut nodes = Archive::nodes(&self.location)?;
         nodes.retain(|node| *node != self.replica.node() && (self.options.is_retired)(*node));
         self.facts.lock().retired.retain(|id, _| nodes.iter().any(|node| node.to_string() == *id));
-        let (mut kept, mut result) = (Vec::new(), Ok(()));
+        let mut kept = Vec::new();
+        let mut result = Ok(());
         for node in nodes {
             // Another node may have removed a file between two steps of the first attempt.
             match self.prune_archive_of(node, &own).or_else(|_| self.prune_archive_of(node, &own)) {
@@ -154,13 +156,15 @@ impl Writer {
         }
         let retired_ms = self.uptime_since_retirement(node, &index, own);
         index.uptime_ms = index.uptime_ms.saturating_add(retired_ms);
-        let (schedule, now_ms) = (self.options.schedule, self.now_ms());
+        let schedule = self.options.schedule;
+        let now_ms = self.now_ms();
         let end_ms = index.spans.iter().map(|span| span.to_ms.max(span.from_ms)).max().unwrap_or(0);
         let has_ended = retired_ms.min(now_ms.saturating_sub(end_ms)) >= millis(schedule.period);
         let count = if has_ended { index.spans.len() } else { schedule.expired(&index, now_ms) };
         let expired = index.spans.get(..count).unwrap_or_default();
 
-        let (mut kept, mut named) = (Vec::new(), Vec::new());
+        let mut kept = Vec::new();
+        let mut named = Vec::new();
         for spans in last_copies(&index, safe) {
             if spans.first().is_some_and(|first| expired.contains(first)) && !is_deleted(&folder, &spans[0])?
             {

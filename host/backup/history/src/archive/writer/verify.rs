@@ -81,7 +81,8 @@ impl Writer {
     /// The path or URL of a missing file that the period needs, or of the archive if all of it has gone. It does not block.
     #[must_use]
     pub fn missing(&self) -> Option<String> {
-        let (known, mut losses) = (self.known.lock(), self.losses.lock());
+        let known = self.known.lock();
+        let mut losses = self.losses.lock();
         let index = known.as_ref()?;
         losses.files.retain(|number, _| index.spans.iter().any(|span| span.number == *number));
         let is_recent =

@@ -108,7 +108,9 @@ fn a_later_turn_overwrites_one_whose_clock_was_two_hours_ahead() {
     let mut world = World::new();
     world.nodes[0].skew_ms = 7_200_000;
     for (node, text) in [(0, "earlier"), (1, "later")] {
-        let (turn, now_ms, text) = (world.lock(node, "seat"), world.wall(node), Bytes::from(text));
+        let turn = world.lock(node, "seat");
+        let now_ms = world.wall(node);
+        let text = Bytes::from(text);
         assert_eq!(world.granted.last(), Some(&turn));
         let batch = world.write(node, |draft| {
             draft.register_set(&value(), text.clone())?;
@@ -242,8 +244,8 @@ fn a_turn_is_not_confirmed_after_a_forced_release() {
     let mut world = World::new();
     let turn = world.lock(0, "seat");
     let owner = world.found(1)[0].1[0].owner.clone();
-    let (release, reader) =
-        (Release { key: key("seat"), owner, after: VersionVector::new() }, world.nodes[1].core.reader());
+    let release = Release { key: key("seat"), owner, after: VersionVector::new() };
+    let reader = world.nodes[1].core.reader();
     world.write(1, |draft| release.apply(&reader, draft).map(drop));
     world.pass(5);
     world.finish(0, turn);
@@ -253,7 +255,8 @@ fn a_turn_is_not_confirmed_after_a_forced_release() {
 #[test]
 fn a_closing_node_refuses_turns_and_releases_after_the_running_one() {
     let mut world = World::new();
-    let (running, waiting) = (world.lock(0, "seat"), world.lock(0, "seat"));
+    let running = world.lock(0, "seat");
+    let waiting = world.lock(0, "seat");
     world.step(0, Event::Close { reason: "it stops".to_owned(), deadline: world.now + 100 });
     let late = world.lock(0, "other");
     assert_eq!([&world.refused[&waiting], &world.refused[&late]], ["it stops"; 2]);

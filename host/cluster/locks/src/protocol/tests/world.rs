@@ -61,7 +61,8 @@ fn protocol(node: usize, seat: Option<Seat>, lineage: u64, run: u64) -> Locks {
 impl World {
     pub fn new() -> Self {
         let node = |node| {
-            let (disk, rows) = (Arc::new(MemDisk::default()), Arc::new(MemGenerations::default()));
+            let disk = Arc::new(MemDisk::default());
+            let rows = Arc::new(MemGenerations::default());
             let core = Core::open(CoreConfig::new(id(node)), disk, rows, START_MS).unwrap();
             Node {
                 locks: protocol(node, None, 1, node as u64),
@@ -170,7 +171,8 @@ impl World {
     }
 
     fn run(&mut self, at: usize, request: Request) -> Response {
-        let (wall, node) = (self.wall(at), &mut self.nodes[at]);
+        let wall = self.wall(at);
+        let node = &mut self.nodes[at];
         let mut outcome = node.core.run_group(vec![request], wall);
         node.core.sync().unwrap();
         let changes = outcome.applied.iter().flat_map(|applied| &applied.changes);
@@ -215,7 +217,8 @@ impl World {
     }
 
     fn carry_out(&mut self, node: usize, effect: Effect) {
-        let (mut draft, reader) = (self.draft(node), self.nodes[node].core.reader());
+        let mut draft = self.draft(node);
+        let reader = self.nodes[node].core.reader();
         let event = match effect {
             Effect::Vote(effect) => return self.carry_out_vote(node, effect),
             Effect::Read(number, key) => {
@@ -235,7 +238,8 @@ impl World {
     }
 
     fn carry_out_vote(&mut self, node: usize, effect: Vote) {
-        let (mut draft, reader) = (self.draft(node), self.nodes[node].core.reader());
+        let mut draft = self.draft(node);
+        let reader = self.nodes[node].core.reader();
         let event = match effect {
             Vote::Send { peer, body } => {
                 let to = usize::from(peer.0[0]);

@@ -143,7 +143,8 @@ mod tests {
 
     #[test]
     fn a_lower_class_overtakes_and_a_full_window_holds_up_only_its_own() {
-        let (mut here, mut there) = (Streams::default(), Streams::default());
+        let mut here = Streams::default();
+        let mut there = Streams::default();
         here.send(1, &[vec![0; WINDOW + 1].into()], false);
         there.receive(here.next_record().unwrap()).unwrap();
         here.send(0, &["ping".into()], false);

@@ -100,7 +100,8 @@ impl Head {
     fn encode(self) -> Bytes {
         let mut out = Vec::with_capacity(24);
         let (by, seq) = self.last;
-        let (by, parts) = (by.into(), self.parts.into());
+        let by = by.into();
+        let parts = self.parts.into();
         let numbers = [by, seq, self.first, self.next, parts, self.state_bytes, self.update_bytes];
         numbers.iter().for_each(|number| put_varint(&mut out, *number));
         out.into()
@@ -295,7 +296,8 @@ mod tests {
 
     impl Rows for Changing {
         fn get(&self, sub: &[u8]) -> Result<Option<Bytes>, RowError> {
-            let ([before, after], left) = (&self.0, self.1.replace(self.1.get().saturating_sub(1)));
+            let [before, after] = &self.0;
+            let left = self.1.replace(self.1.get().saturating_sub(1));
             Ok(if left > 0 { before } else { after }.get(sub).cloned())
         }
 

@@ -58,7 +58,8 @@ impl Union {
         let now = all(ours)?;
         let later = now.updates.strip_prefix(&self.of.updates[..]).filter(|_| now.state == self.of.state);
         let Some(later) = later else { return Ok(false) };
-        let (last, state_bytes) = ((into.intern(&last.origin), last.seq), self.state.len() as u64);
+        let last = (into.intern(&last.origin), last.seq);
+        let state_bytes = self.state.len() as u64;
         // A reader who has read nothing is before it.
         let begun = Head { first: 1, next: 1, last, state_bytes, ..Head::default() };
         let head = later.iter().fold(begun, |head, update| head.with(key, update));

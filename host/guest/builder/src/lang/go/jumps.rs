@@ -41,7 +41,8 @@ pub(super) fn shorten(body: &mut Vec<Operator<'_>>) {
 /// Redirects the forward jumps in the code that follows the dispatcher. Returns whether anything may still branch to its loop.
 fn redirect(parts: &mut [Operator<'_>], table: &[u32], blocks: u32) -> bool {
     // The dispatcher's blocks that have ended, and the open blocks inside the current part.
-    let (mut ended, mut nested) = (0, 0);
+    let mut ended = 0;
+    let mut nested = 0;
     let mut loops = false;
     for at in 0..parts.len() {
         let to_loop = nested + blocks - ended;

@@ -41,7 +41,8 @@ pub(super) fn build(
     let idle = IDLE.lock().take().filter(|driver| matches!(driver.child.lock().try_wait(), Ok(None)));
     let mut driver = idle.map_or_else(|| Driver::start(tools), Ok)?;
     driver.bundle(config).map_err(BuildError::io("run", &tools.driver))?;
-    let ((answered, waits), child) = (mpsc::channel::<()>(), driver.child.clone());
+    let (answered, waits) = mpsc::channel::<()>();
+    let child = driver.child.clone();
     let late = thread::spawn(move || {
         let late = limit.filter(|limit| waits.recv_timeout(*limit) == Err(RecvTimeoutError::Timeout));
         late.inspect(|_| drop(child.lock().kill()))

@@ -49,7 +49,8 @@ fn manifest(dir: &Path) -> Result<(Manifest, impl Fn(String) -> BuildError), Bui
 pub fn missing(dir: &Path, before: Option<&str>) -> Result<(Vec<String>, String), BuildError> {
     let installed = |name: &str| dir.ancestors().any(|d| d.join("node_modules").join(name).exists());
     let (manifest, _) = manifest(dir)?;
-    let (mut missing, mut wanted) = (Vec::new(), String::new());
+    let mut missing = Vec::new();
+    let mut wanted = String::new();
     for (name, version) in manifest.dependencies.into_iter().filter(|(name, _)| name != SDK) {
         let line = format!("{name} {version}");
         if !installed(&name) || before.is_some_and(|before| !before.lines().any(|old| old == line)) {

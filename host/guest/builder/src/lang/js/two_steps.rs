@@ -74,7 +74,8 @@ fn body(respond: u32, post_return: u32) -> Function {
 
 /// The contents of a section, with one more item.
 fn appended(section: &[u8], item: &impl Encode) -> Result<Vec<u8>, Box<dyn Error>> {
-    let (mut reader, mut out) = (BinaryReader::new(section, 0), Vec::with_capacity(section.len() + 64));
+    let mut reader = BinaryReader::new(section, 0);
+    let mut out = Vec::with_capacity(section.len() + 64);
     (reader.read_var_u32()? + 1).encode(&mut out);
     out.extend_from_slice(reader.read_bytes(reader.bytes_remaining())?);
     item.encode(&mut out);

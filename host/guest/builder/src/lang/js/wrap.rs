@@ -64,7 +64,8 @@ pub fn component(
         .collect();
     let without = |interface: &str| without.iter().any(|w| Some(w.as_str()) == interface.split('@').next());
 
-    let (mut silent, mut gone) = (BTreeMap::<&str, Vec<(&str, FuncType)>>::new(), Vec::new());
+    let mut silent = BTreeMap::<&str, Vec<(&str, FuncType)>>::new();
+    let mut gone = Vec::new();
     let imports = imports(engine).map_err(internal)?;
     let engine = two_steps::add(engine, imports.len() as u32).map_err(internal)?;
     for (interface, function, ty) in imports {
@@ -98,7 +99,8 @@ fn track(interface: &str) -> &str {
 
 /// The functions that a core module imports: from where, name, and type.
 fn imports(module: &[u8]) -> Result<Vec<(&str, &str, FuncType)>, Error> {
-    let (mut types, mut found) = (Vec::new(), Vec::new());
+    let mut types = Vec::new();
+    let mut found = Vec::new();
     for payload in Parser::new(0).parse_all(module) {
         match payload? {
             Payload::TypeSection(section) => {
@@ -146,7 +148,9 @@ fn started(engine: &[u8]) -> Result<Vec<u8>, Error> {
 fn preview1(gone: &[&str]) -> Result<Vec<u8>, Error> {
     let adapter = WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER;
     let imported = u32::try_from(imports(adapter)?.len()).unwrap_or(u32::MAX);
-    let (mut out, mut types, mut added) = (Module::new(), Vec::new(), Vec::new());
+    let mut out = Module::new();
+    let mut types = Vec::new();
+    let mut added = Vec::new();
     // Exports stand between the two sections that they add to.
     for (id, data) in sections(adapter)? {
         let reader = BinaryReader::new(data, 0);

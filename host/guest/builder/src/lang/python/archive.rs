@@ -32,7 +32,10 @@ impl Archive {
         let mut imports = ImportSection::new();
         imports.import(ENV, MEMORY, memory).import(ENV, REALLOC, EntityType::Function(0));
 
-        let (offset, length, result, list) = (0, 1, 2, 3);
+        let offset = 0;
+        let length = 1;
+        let result = 2;
+        let list = 3;
         let field = |offset| MemArg { offset, align: 2, memory_index: 0 };
         let mut read = Function::new([(1, ValType::I32)]);
         let mut code = read.instructions();

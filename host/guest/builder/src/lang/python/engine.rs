@@ -65,14 +65,16 @@ pub(super) struct Engine(PathBuf);
 impl Engine {
     /// Finds it, or makes it.
     pub(super) fn ready(tools: &Tools, ctx: &mut BuildCtx<'_>) -> Result<Self, BuildError> {
-        let (files, sdk) = (Wit.files().collect::<Vec<_>>(), sdk::files(Language::Python));
+        let files = Wit.files().collect::<Vec<_>>();
+        let sdk = sdk::files(Language::Python);
         let version = embedded::hash(&[&files, sdk, &[(env!("CARGO_PKG_VERSION"), &tools::hash())]]);
         let (dir, _lock) = ctx.tools(&format!("py-engine-linked-{version}"))?;
         if dir.join(LOADER).is_file() {
             return Ok(Self(dir));
         }
         ctx.step("make the Python engine (componentize-py, once)");
-        let (source, world) = (dir.join("source"), dir.join("wit"));
+        let source = dir.join("source");
+        let world = dir.join("wit");
         embedded::write(sdk, &source)?;
         embedded::write(tools::ENGINE, &source)?;
         Wit.write_guest_world(&world, &(everything() + OWN))?;
@@ -119,7 +121,8 @@ impl Engine {
         temporary: &Path,
         ctx: &mut BuildCtx<'_>,
     ) -> Result<Snapshot, BuildError> {
-        let (packages, out) = (work.join(PACKAGES), temporary.join("out"));
+        let packages = work.join(PACKAGES);
+        let out = temporary.join("out");
         fs::create_dir_all(&out).map_err(BuildError::io("create", &out))?;
         let loader = self.read(LOADER)?;
         let next_job = out.join(NEXT_JOB);

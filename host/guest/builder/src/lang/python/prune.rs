@@ -144,7 +144,8 @@ impl Pruner {
             }
             part::IMPORTS => {
                 for import in SectionLimited::<ComponentImport<'_>>::new(reader)? {
-                    let (import, mut section) = (import?, ComponentImportSection::new());
+                    let import = import?;
+                    let mut section = ComponentImportSection::new();
                     self.goes = !wanted(Side::Import, import.name.name);
                     if let Some(at) = self.archives.iter().position(|name| *name == import.name.name) {
                         self.readers.insert(self.functions.new.len() as u32, TRAPS + 1 + at as u32);
@@ -155,7 +156,8 @@ impl Pruner {
             }
             part::EXPORTS => {
                 for export in SectionLimited::<ComponentExport<'_>>::new(reader)? {
-                    let (export, mut section) = (export?, ComponentExportSection::new());
+                    let export = export?;
+                    let mut section = ComponentExportSection::new();
                     let kind = export.kind;
                     self.goes = !wanted(Side::Export, export.name.name);
                     self.parse_component_export(&mut section, export)?;

@@ -24,7 +24,8 @@ pub(super) fn with_seal(component: &[u8], types: &Types) -> Option<Vec<u8>> {
         (0..types.core_instance_count())
             .find(|i| types[types.core_instance_at(*i)].exports(types).contains_key(name))
     };
-    let (env, libc) = (exporter(RESET_ADAPTER)?, exporter(RESET_LIBC)?);
+    let env = exporter(RESET_ADAPTER)?;
+    let libc = exporter(RESET_LIBC)?;
 
     // Each new item has the next index of its kind.
     let mut instances = InstanceSection::new();
@@ -36,7 +37,8 @@ pub(super) fn with_seal(component: &[u8], types: &Types) -> Option<Vec<u8>> {
     let instance = types.core_instance_count();
     aliases.alias(Alias::CoreInstanceExport { instance, kind: ExportKind::Func, name: "seal" });
     aliases.alias(Alias::CoreInstanceExport { instance: env, kind: ExportKind::Memory, name: "memory" });
-    let (mut signature, list) = (ComponentTypeSection::new(), types.component_type_count());
+    let mut signature = ComponentTypeSection::new();
+    let list = types.component_type_count();
     signature.defined_type().list(PrimitiveValType::U8);
     signature.function().params::<_, ComponentValType>([]).result(Some(ComponentValType::Type(list)));
     let mut lifts = CanonicalFunctionSection::new();

@@ -53,7 +53,8 @@ where
         Some(entry) => (entry.id, number(&entry.value).ok_or_else(|| invalid("it is not a decimal number"))?),
         None => (Id::default(), 0),
     };
-    let (delta, added) = (delta.try_into().map_err(|_| overflow())?, bucket.added(session, key, id).await?);
+    let delta = delta.try_into().map_err(|_| overflow())?;
+    let added = bucket.added(session, key, id).await?;
     let sum = added.checked_add(delta).and(before.checked_add(delta));
     let sum = sum.and_then(|sum| N::try_from(sum).ok()).ok_or_else(overflow)?;
     let start = added.checked_neg().ok_or_else(overflow)?;

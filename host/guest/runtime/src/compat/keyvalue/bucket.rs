@@ -105,7 +105,8 @@ impl Bucket {
         keys: Vec<String>,
     ) -> Answer<Vec<(String, Option<Vec<u8>>)>> {
         let _keys = session.hold_list(keys.iter().map(String::len))?;
-        let (mut found, mut bytes) = (Vec::new(), 0);
+        let mut found = Vec::new();
+        let mut bytes = 0;
         for key in keys {
             let value = self.entry(session, &key).await?.map(|entry| entry.value);
             bytes += size_of::<(String, Vec<u8>)>() + key.len() + value.as_ref().map_or(0, Vec::len);
@@ -162,7 +163,9 @@ impl Bucket {
     }
 
     pub(super) async fn all_keys(&self, session: &mut Session) -> Answer<Vec<String>> {
-        let (mut all, mut after, mut bytes) = (Vec::new(), None, 0);
+        let mut all = Vec::new();
+        let mut after = None;
+        let mut bytes = 0;
         loop {
             let (keys, next) = self.page(session, after).await?;
             bytes += memory_of(&keys);

@@ -27,7 +27,8 @@ macro_rules! method {
     ($l:ident, $name:literal, |$data:ident, $bucket:ident $(, $arg:ident: $ty:ty)*| $body:expr) => {
         $l.func_wrap_concurrent($name, |accessor, (handle, $($arg,)*): (Handle, $($ty,)*)| {
             Box::pin(async move {
-                let ($bucket, bytes) = (bucket(accessor, &handle)?, 0 $(+ bytes_of(&$arg))*);
+                let $bucket = bucket(accessor, &handle)?;
+                let bytes = 0 $(+ bytes_of(&$arg))*;
                 with_data(accessor, bytes, move |$data| {
                     Box::pin(async move {
                         let answer = async { $body }.await;

@@ -40,7 +40,8 @@ pub(crate) fn by_key(change: &Change) -> Option<Vec<Change>> {
         Kind::Map => change.entries.iter().map(|key| [change.key.as_bytes(), key].concat()).collect(),
         _ => vec![change.key.as_str()?.rsplit_once('/')?.0.into()],
     };
-    let (op, ops) = (change.op, change.ops);
+    let op = change.op;
+    let ops = change.ops;
     let one = |key| Change { kind: Kind::Map, key, op, ops, entries: Vec::new(), removed: false };
     Some(keys.into_iter().filter_map(|key| Key::new(key).ok()).map(one).collect())
 }
@@ -97,7 +98,8 @@ impl Watcher {
         let bucket = Bucket::open(&data.session, name)?;
         let entry =
             bucket.entry(&mut data.session, key).await.map_err(|e| RunError::Unavailable(e.to_string()))?;
-        let (bucket, key) = (data.table.push(bucket)?, key.to_owned());
+        let bucket = data.table.push(bucket)?;
+        let key = key.to_owned();
         match entry {
             Some(entry) => self.on_set.call_async(store, (bucket, key, entry.value)).await,
             None => self.on_delete.call_async(store, (bucket, key)).await,

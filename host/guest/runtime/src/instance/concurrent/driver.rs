@@ -119,7 +119,8 @@ impl IdleDetector {
     }
 
     async fn watch<F: Future>(&self, events: F) -> F::Output {
-        let (mut events, waker) = (pin!(events), Waker::from(self.signal.clone()));
+        let mut events = pin!(events);
+        let waker = Waker::from(self.signal.clone());
         poll_fn(|cx| {
             let result = self.poll(events.as_mut(), &mut Context::from_waker(&waker));
             if result.is_pending() {

@@ -62,7 +62,8 @@ where
     R: Send + 'static,
     F: for<'a> FnOnce(&'a mut Data) -> BoxFuture<'a, Result<R>> + Send + 'static,
 {
-    let ((sender, result), caller) = (oneshot::channel(), Arc::new(()));
+    let (sender, result) = oneshot::channel();
+    let caller = Arc::new(());
     accessor.with(|mut store| {
         let data = store.data_mut();
         let memory = data.session.memory.reserve((JOB_BYTES + bytes) as u64)?;

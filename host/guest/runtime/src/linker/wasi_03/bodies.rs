@@ -87,7 +87,8 @@ fn relay_if_received(store: &mut Store<'_>, contents: Contents) -> Result<Conten
         return stream.try_into_stream_reader();
     };
     received.swap_remove(at);
-    let (memory, (sender, chunks)) = (store.data().session.memory.reserve(WAITING)?, mpsc::channel(1));
+    let memory = store.data().session.memory.reserve(WAITING)?;
+    let (sender, chunks) = mpsc::channel(1);
     stream.try_into_stream_reader::<u8>()?.pipe(&mut *store, RelayInput(PollSender::new(sender)))?;
     StreamReader::new(store, RelayOutput { chunks, _memory: memory })
 }

@@ -94,7 +94,8 @@ impl InstancePool {
 
     /// Drops instances that have been idle too long. Returns the time until the next check.
     pub(super) fn drop_expired(&self, now: Instant) -> Duration {
-        let (limit, mut idle) = (self.module.grant().policy().http().reuse.idle, self.idle.lock());
+        let limit = self.module.grant().policy().http().reuse.idle;
+        let mut idle = self.idle.lock();
         let count =
             idle.iter().take_while(|it| now.saturating_duration_since(it.idle_since) >= limit).count();
         let expired = Vec::from_iter(idle.drain(..count));
@@ -126,7 +127,8 @@ impl InstancePool {
         }
         join_cookies(request.headers_mut());
         begin_call(&mut instance.slot.store)?;
-        let (meter, body) = (instance.slot.store.data().cpu.clone(), request.extensions_mut().remove());
+        let meter = instance.slot.store.data().cpu.clone();
+        let body = request.extensions_mut().remove();
         let guest = Span::child("guest");
         let result = guest.wrap(metered(&meter, pin!(instance.call(request, client, head, timeout)))).await;
         guest.end(&result);
@@ -249,13 +251,15 @@ fn begin_request(
     client: Client,
     head: oneshot::Sender<Head>,
 ) -> impl FnOnce(GuestResponse) + Send + Sync + use<> {
-    let (gate, errors) = (data.session.gate().clone(), data.errors.clone());
+    let gate = data.session.gate().clone();
+    let errors = data.errors.clone();
     // What the instance wrote after its previous response does not belong to this request.
     gate.take_written();
     errors.take_said();
     let live = data.session.live.clone();
     live.begin_request(request.method() == Method::GET);
-    let (offers, conditions) = (data.session.blobs.offers.clone(), Conditions::of(request));
+    let offers = data.session.blobs.offers.clone();
+    let conditions = Conditions::of(request);
     offers.begin_request();
     data.outputs.is_head = request.method() == Method::HEAD;
     data.session.client = Some(client.address.ip());
@@ -268,7 +272,8 @@ fn begin_request(
         let offers = offers.finish();
         let download =
             response.as_mut().ok().and_then(|response| Download::take(response, offers, conditions));
-        let (tag, written) = (gate.tag(), gate.take_written());
+        let tag = gate.tag();
+        let written = gate.take_written();
         // This fails if the client has left. The guest notices that when it writes the body.
         let _ = head.send(Head { tag, written, gate, stderr: errors.take_said(), download, response });
     }

@@ -80,7 +80,8 @@ async fn deliver(
             return Ok(false);
         }
     };
-    let (status, length) = (response.status(), content_length(response.headers()));
+    let status = response.status();
+    let length = content_length(response.headers());
     let room = accessor.with(|mut store| store.data_mut().session.memory.reserve(WAITING))?;
     respond(Ok(response.map(|body| {
         let mut body = SettledBody::new(body, gate, true, sender);

@@ -55,7 +55,8 @@ enum Role {
 
 impl Connection {
     pub(super) fn new(guest: Guest, hub: Arc<Hub>, plan: Plan, version: &Arc<InstancePool>) -> Connection {
-        let (version, recheck_at) = (Arc::downgrade(version), Instant::now() + RECHECK_INTERVAL);
+        let version = Arc::downgrade(version);
+        let recheck_at = Instant::now() + RECHECK_INTERVAL;
         Connection {
             guest,
             hub,

@@ -133,7 +133,8 @@ impl Guest {
         let Some(_permit) = self.worker.admission.try_permit(pool.module.grant()) else {
             return Err(Close::new(Close::TRY_LATER, "the module has too many requests; try again"));
         };
-        let ((request, body), began) = (request.into_parts(), std::time::Instant::now());
+        let (request, body) = request.into_parts();
+        let began = std::time::Instant::now();
         let (mut head, body) = self.get(&pool, Request::from_parts(request.clone(), body)).await.into_parts();
         pool.module.grant().answered(head.status.as_u16(), began.elapsed());
         let body = read_body(body).await.unwrap_or_default();

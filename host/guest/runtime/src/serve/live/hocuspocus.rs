@@ -193,11 +193,13 @@ impl Socket {
             let reason = format!("a socket can have {MAX_DOCUMENTS} documents; open another socket");
             return client.send_to(&address, Reply::Denied(&reason).encode()).await;
         }
-        let (address, (input, messages)) = (Arc::new(address), mpsc::channel(QUEUE));
+        let address = Arc::new(address);
+        let (input, messages) = mpsc::channel(QUEUE);
         let document = Document { input, has_token: token.is_some(), has_synced: false, closing_since: None };
         self.documents.insert(address.clone(), document);
         let transport = Transport::hocuspocus(address.clone(), messages, self.sender.clone());
-        let (shared, token) = (self.shared.clone(), token.map(<[u8]>::to_vec));
+        let shared = self.shared.clone();
+        let token = token.map(<[u8]>::to_vec);
         let (deciding, decision) = oneshot::channel();
         self.first_decision = (!shared.is_authorised.load(Relaxed)).then_some(decision);
         self.tasks.spawn(async move {

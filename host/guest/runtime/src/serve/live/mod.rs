@@ -99,8 +99,9 @@ impl Live {
                     .respond(&error, false);
             }
         };
-        let (stop, permits, is_authorised) =
-            (self.stop.child_token(), self.permits.clone(), Arc::<AtomicBool>::default());
+        let stop = self.stop.child_token();
+        let permits = self.permits.clone();
+        let is_authorised = Arc::<AtomicBool>::default();
         let shared = hocuspocus::Shared { guest, hub, permits, is_authorised: is_authorised.clone() };
         exchange.take_over(Box::new(move |stream| {
             Box::pin(async move {
@@ -155,7 +156,8 @@ impl Live {
         };
 
         let max_message = if plan.edit.is_some() { MAX_DOCUMENT } else { MAX_BODY };
-        let (stop, last_id) = (self.stop.child_token(), last_event_id(&request));
+        let stop = self.stop.child_token();
+        let last_id = last_event_id(&request);
         let mut connection = Connection::new(guest, hub, plan, pool);
         let serve: Takeover = Box::new(move |stream| {
             Box::pin(async move {

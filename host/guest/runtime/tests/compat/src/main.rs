@@ -56,7 +56,8 @@ fn main() {
 }
 
 fn keys(bucket: &Bucket) -> Vec<String> {
-    let (mut all, mut cursor) = (Vec::new(), None::<String>);
+    let mut all = Vec::new();
+    let mut cursor = None::<String>;
     loop {
         let page = bucket.list_keys(cursor.as_deref()).unwrap();
         all.extend(page.keys);
@@ -83,7 +84,8 @@ fn add_by_swap(bucket: &Bucket) -> String {
 
 /// All three interfaces show one store.
 fn drafts() {
-    let (one, two) = (draft::store::open("").unwrap(), open("default").unwrap());
+    let one = draft::store::open("").unwrap();
+    let two = open("default").unwrap();
     let spin = key_value::Store::open("default").unwrap();
     macro_rules! each {
         ($($writer:ident $reader:ident),*) => {$(
@@ -96,7 +98,8 @@ fn drafts() {
     }
     each!(one two, two spin, spin one);
 
-    let (names, a) = (["a", "b"].map(String::from), ("a".to_owned(), vec![0xff]));
+    let names = ["a", "b"].map(String::from);
+    let a = ("a".to_owned(), vec![0xff]);
     draft::batch::set_many(&one, &[a.clone(), ("b".into(), Vec::new())]).unwrap();
     draft::batch::delete_many(&one, &names[1..]).unwrap();
     assert_eq!(draft::batch::get_many(&one, &names).unwrap(), [Some(a.clone()), None]);

@@ -89,7 +89,8 @@ fn step(words: &[&str]) -> io::Result<String> {
         }
         ["leave", to] => TcpStream::connect(to)?.write_all(&[0; 12_000])?,
         ["udp", to] => {
-            let (socket, mut bytes) = (UdpSocket::bind("0.0.0.0:0")?, [0; 100]);
+            let socket = UdpSocket::bind("0.0.0.0:0")?;
+            let mut bytes = [0; 100];
             socket.send_to(b"ping", to)?;
             let length = socket.recv_from(&mut bytes)?.0;
             return io::read_to_string(bytes.take(length as u64));
@@ -166,14 +167,16 @@ fn http(url: &str, impatient: Option<&&str>) -> Result<String, ErrorCode> {
     let body = request.body().expect("body");
     write(&body.write().expect("write"), b"ping");
     OutgoingBody::finish(body, None)?;
-    let (options, moment) = (RequestOptions::new(), |part| (impatient == Some(&part)).then_some(10_000_000));
+    let options = RequestOptions::new();
+    let moment = |part| (impatient == Some(&part)).then_some(10_000_000);
     options.set_first_byte_timeout(moment("head")).expect("timeout");
     options.set_between_bytes_timeout(moment("body")).expect("timeout");
     let coming = outgoing_handler::handle(request, Some(options))?;
     coming.subscribe().block();
     let response = coming.get().expect("ready").expect("first")?;
     let body = response.consume().expect("consume");
-    let (stream, mut text) = (body.stream().expect("stream"), format!("{} ", response.status()));
+    let stream = body.stream().expect("stream");
+    let mut text = format!("{} ", response.status());
     loop {
         match stream.blocking_read(64 << 10) {
             Ok(bytes) => text.push_str(&String::from_utf8_lossy(&bytes)),

@@ -483,8 +483,8 @@ fn letters(clients: u32) -> Vec<u8> {
 
 /// Takes a lock and edits a document, the second of the two when it is told to go on.
 fn in_order(lock_first: bool, out: ResponseOutparam) {
-    let (lock, edit) =
-        (|| turn::lock_here("lock"), |name| numax::Doc(name).apply_update(&letters(1)).map(drop));
+    let lock = || turn::lock_here("lock");
+    let edit = |name| numax::Doc(name).apply_update(&letters(1)).map(drop);
     // Another document shows that it has the lock.
     if lock_first { lock().and_then(|()| edit("locked")) } else { edit("t") }.expect("first");
     while Counter("go").get().expect("value") == 0 {}

@@ -39,7 +39,8 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
             }
             // How many bytes of new memory are not zero. It leaves none so.
             "/residue" => {
-                let (pages, page) = (16, 1 << 16);
+                let pages = 16;
+                let page = 1 << 16;
                 let start = std::arch::wasm32::memory_grow(0, pages) * page;
                 // SAFETY: these pages are new, and no allocator knows of them.
                 let new = unsafe { std::slice::from_raw_parts_mut(start as *mut u8, pages * page) };
@@ -108,7 +109,8 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
             }
             "/recurse" => recurse(),
             "/shout" => {
-                let (stdout, text) = (wasip2::cli::stdout::get_stdout(), vec![b'x'; 64 << 10]);
+                let stdout = wasip2::cli::stdout::get_stdout();
+                let text = vec![b'x'; 64 << 10];
                 loop {
                     stdout.write(&text).expect("write");
                 }

@@ -12,7 +12,8 @@ static RUNS: AtomicU32 = AtomicU32::new(0);
 
 /// `retry` and `fail` give what the earlier steps said as their reason. A step's error is a `retry`.
 pub fn run(job: &Job) -> Outcome {
-    let (mut said, runs) = (Vec::new(), RUNS.fetch_add(1, Relaxed) + 1);
+    let mut said = Vec::new();
+    let runs = RUNS.fetch_add(1, Relaxed) + 1;
     for step in String::from_utf8_lossy(&job.payload).split(';') {
         match step.split_once('=').unwrap_or((step, "")) {
             ("retry", _) => return Outcome::Retry(said.join("|")),

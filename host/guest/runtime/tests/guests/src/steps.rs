@@ -53,7 +53,8 @@ fn call(step: &str) -> Result<Option<String>, Error> {
             let [queue, key, delay, payload] = Vec::from_iter(argument.splitn(4, ','))[..] else {
                 panic!("{step}")
             };
-            let (payload, key) = (payload.replace('+', ";"), Some(key).filter(|key| !key.is_empty()));
+            let payload = payload.replace('+', ";");
+            let key = Some(key).filter(|key| !key.is_empty());
             let id = jobs::enqueue(queue, payload.as_bytes(), delay.parse().expect("a delay"), key)?;
             return Ok(Some(id.unwrap_or("none".to_owned())));
         }

@@ -62,13 +62,15 @@ async fn a_handler_can_query_lock_and_enqueue() {
 
 #[tokio::test]
 async fn a_handler_can_call_a_receiver_and_fails_while_that_is_down() {
-    let (node, receiver) = (Node::new(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let node = Node::new();
+    let receiver = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let at = receiver.local_addr().unwrap();
     let grant = format!("{GRANTS}network.outbound = ['http://{at}']\n");
     let worker = Worker::new(&node, "jobs-fetch", &policy("").replace(GRANTS, &grant));
     tokio::spawn(async move {
         for response in ["", "HTTP/1.1 204 No Content\r\n\r\n"] {
-            let (mut stream, mut head) = (receiver.accept().await.unwrap().0, Vec::new());
+            let mut stream = receiver.accept().await.unwrap().0;
+            let mut head = Vec::new();
             while !head.ends_with(b"\r\n\r\n") {
                 head.push(stream.read_u8().await.unwrap());
             }

@@ -137,7 +137,8 @@ async fn bad_calls_say_what_is_wrong_and_leave_the_rest_of_the_turn() {
 #[tokio::test]
 async fn a_module_cannot_reach_the_jobs_of_another() {
     let node = Node::new();
-    let ((owner, _), (other, _)) = (app(&node, "jobs-owner", "").await, app(&node, "jobs-other", "").await);
+    let (owner, _) = app(&node, "jobs-owner", "").await;
+    let (other, _) = app(&node, "jobs-other", "").await;
     let id = request(&owner, "enqueue=mail,k,0,").await;
     let before = stored(&node);
     assert_eq!(request(&other, &format!("cancel=mail,{id};cancel-key=mail,k")).await, "false|false");

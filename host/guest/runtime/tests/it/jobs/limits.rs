@@ -32,7 +32,8 @@ async fn slow_jobs_hold_up_no_other_job_and_no_request() {
 
 #[tokio::test]
 async fn a_job_of_a_full_module_waits_for_an_instance_and_does_not_fail() {
-    let (node, engine) = (Node::new(), new_engine(1));
+    let node = Node::new();
+    let engine = new_engine(1);
     let module = load_with(&engine, Guest::Worker, "jobs-full", &policy(""), ModuleOptions::default());
     let runner = JobRunner::new(&Runtime::new(engine, node.backend()), &module);
     let first = start(&runner, store(&node, &module, "mail", "print=began;hang").await);

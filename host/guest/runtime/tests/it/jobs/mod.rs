@@ -43,7 +43,8 @@ struct Worker<'a> {
 
 impl<'a> Worker<'a> {
     fn new(node: &'a Node, name: &str, policy: &str) -> Self {
-        let (module, runtime) = (load(Guest::Worker, name, policy), Runtime::new(engine(), node.backend()));
+        let module = load(Guest::Worker, name, policy);
+        let runtime = Runtime::new(engine(), node.backend());
         Worker { node, runner: JobRunner::new(&runtime, &module), module, runtime }
     }
 

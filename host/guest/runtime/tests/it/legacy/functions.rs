@@ -48,7 +48,8 @@ async fn scans() {
         }
     })
     .await;
-    let (a2, a3) = (b"\x01\0\0\0\x02\0\0\0\x01\0\0\0a2w", b"\x01\0\0\0\x02\0\0\0a3");
+    let a2 = b"\x01\0\0\0\x02\0\0\0\x01\0\0\0a2w";
+    let a3 = b"\x01\0\0\0\x02\0\0\0a3";
     check(
         &node,
         ALL,
@@ -88,7 +89,8 @@ async fn scans() {
 
 #[tokio::test]
 async fn one_key_in_every_family() {
-    let (node, k) = (Node::new(), In(b"k"));
+    let node = Node::new();
+    let k = In(b"k");
     check(
         &node,
         ALL,
@@ -132,7 +134,9 @@ async fn one_key_in_every_family() {
 
 #[tokio::test]
 async fn ids_of_elements_hold_on_other_nodes_and_after_removal() {
-    let (mut here, there, k) = (Node::new(), Node::elsewhere(), In(b"k"));
+    let mut here = Node::new();
+    let there = Node::elsewhere();
+    let k = In(b"k");
     let ids = answers(
         &here,
         "rga",

@@ -36,7 +36,9 @@ fn escaped(data: &[u8], sign: &str) -> String {
 }
 
 fn wat(calls: &[Lowered<'_>], data: &[u8]) -> Vec<u8> {
-    let (mut imports, mut body, data) = (BTreeSet::new(), String::new(), escaped(data, "\\"));
+    let mut imports = BTreeSet::new();
+    let mut body = String::new();
+    let data = escaped(data, "\\");
     for call @ Lowered { name, result, .. } in calls {
         let types = call.list(" ", |bits, _| format!("i{bits}"));
         imports
@@ -64,8 +66,10 @@ fn wat(calls: &[Lowered<'_>], data: &[u8]) -> Vec<u8> {
 }
 
 fn c(calls: &[Lowered<'_>], data: &[u8]) -> Vec<u8> {
-    let (mut imports, mut body, length, data) =
-        (BTreeSet::new(), String::new(), data.len(), escaped(data, "\\x"));
+    let mut imports = BTreeSet::new();
+    let mut body = String::new();
+    let length = data.len();
+    let data = escaped(data, "\\x");
     for call @ Lowered { name, result, .. } in calls {
         let types = call.list(", ", |bits, _| format!("uint{bits}_t"));
         imports.insert(format!(
@@ -95,8 +99,10 @@ fn c(calls: &[Lowered<'_>], data: &[u8]) -> Vec<u8> {
 }
 
 fn rust(calls: &[Lowered<'_>], data: &[u8]) -> Vec<u8> {
-    let (mut imports, mut body, length, data) =
-        (BTreeSet::new(), String::new(), data.len(), escaped(data, "\\x"));
+    let mut imports = BTreeSet::new();
+    let mut body = String::new();
+    let length = data.len();
+    let data = escaped(data, "\\x");
     for call @ Lowered { name, result, .. } in calls {
         imports
             .insert(format!("fn {name}({}) -> i{result};", call.list(", ", |bits, _| format!("_: u{bits}"))));
@@ -124,7 +130,8 @@ fn rust(calls: &[Lowered<'_>], data: &[u8]) -> Vec<u8> {
 
 /// The compiler's own data and the top of its stack lie between the arguments and the zeroes.
 fn compiled(line: &str, to_linker: &str, source: &str) -> Vec<u8> {
-    let (folder, (compiler, flags)) = (tempfile::tempdir().unwrap(), line.split_once(' ').unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let (compiler, flags) = line.split_once(' ').unwrap();
     let [input, output] = ["guest", "guest.wasm"].map(|name| folder.path().join(name));
     fs::write(&input, source).unwrap();
     let layout = format!("--stack-first -zstack-size={} --initial-memory={MEMORY}", ZEROES / 2);

@@ -43,7 +43,8 @@ async fn run(node: &Node, module: &Module) -> (Result<i32, RunError>, Vec<u8>, V
         }
         all
     }
-    let ((out, stdout), (err, stderr)) = (channel(1), channel(1));
+    let (out, stdout) = channel(1);
+    let (err, stderr) = channel(1);
     let runtime = Runtime::new(engine(), node.backend());
     tokio::join!(runtime.run_command_for(module, [out, err]), all(stdout), all(stderr))
 }

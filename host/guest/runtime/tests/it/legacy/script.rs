@@ -33,7 +33,8 @@ pub type Call<'a> = (&'a str, &'a [Arg<'a>]);
 pub type Case<'a> = (&'a str, &'a [Arg<'a>], i64, &'a [u8]);
 
 fn guest(calls: &[Call<'_>]) -> Vec<u8> {
-    let (mut lowered, mut data) = (Vec::new(), Vec::<u8>::new());
+    let mut lowered = Vec::new();
+    let mut data = Vec::<u8>::new();
     for (name, args) in calls {
         let span = |ptr: u32, len: u32| vec![(32, u64::from(ptr)), (32, len.into())];
         let numbers = args.iter().flat_map(|arg| match *arg {

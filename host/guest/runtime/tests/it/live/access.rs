@@ -101,7 +101,8 @@ async fn a_shutdown_closes_live_connections_without_waiting_for_the_drain() {
 
 #[tokio::test]
 async fn live_connections_leave_the_connection_limit_to_requests() {
-    let (node, module) = (Node::new(), load(Guest::Families, "live-pool", &policy()));
+    let node = Node::new();
+    let module = load(Guest::Families, "live-pool", &policy());
     let server = serve_with(&node, vec![module], |config| config.max_connections = 4).await;
     let mut feeds = Vec::new();
     for _ in 0..20 {
@@ -116,7 +117,8 @@ async fn live_connections_leave_the_connection_limit_to_requests() {
 
 #[tokio::test]
 async fn a_client_that_never_reads_is_disconnected() {
-    let (node, module) = (Node::new(), load(Guest::Families, "live-stalled", &policy()));
+    let node = Node::new();
+    let module = load(Guest::Families, "live-stalled", &policy());
     let server = serve_with(&node, vec![module], |config| config.slow_timeout = Duration::from_secs(1)).await;
     set(&node, "a", "x".repeat(1_000_000)).await;
     let super::client::Connection::Events(lines) = open(&server, "feed", "").await else { unreachable!() };

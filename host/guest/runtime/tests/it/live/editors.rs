@@ -76,7 +76,8 @@ impl Editor {
 
 #[tokio::test]
 async fn editors_converge_with_offline_edits_and_other_nodes() {
-    let (node, offline) = (Node::new(), Doc::new());
+    let node = Node::new();
+    let offline = Doc::new();
     let server = start(&node).await;
     append(&offline, "offline ");
     let mut editors =
@@ -121,7 +122,8 @@ async fn bad_input_closes_only_its_connection_and_changes_nothing() {
     let mut good = Editor::join(&server, "doc", Doc::new()).await;
     good.write("kept").await;
     let doc = Doc::new();
-    let (first, second) = (append(&doc, "first"), append(&doc, "second"));
+    let first = append(&doc, "first");
+    let second = append(&doc, "second");
     let own_parent = Bytes::from_static(&[1, 1, 1, 0, 7, 0, 1, 0, 1, 0]);
     for (message, code, reason) in [
         (Bytes::new(), 4400, "not a y-websocket message"),

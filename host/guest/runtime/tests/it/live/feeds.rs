@@ -14,7 +14,8 @@ fn row(field: &str, value: Value) -> Value {
 async fn a_feed_sends_rows_and_then_changes_without_an_instance() {
     for headers in ["", UPGRADE] {
         let node = Node::new();
-        let (server, text) = (start(&node).await, "<script>\n\ndata: \"x\"");
+        let server = start(&node).await;
+        let text = "<script>\n\ndata: \"x\"";
         set(&node, "a", text).await;
         let mut feed = open(&server, "feed", headers).await;
         assert_eq!(feed.event().await, json!({ "begin": true }));
@@ -54,7 +55,8 @@ async fn a_counter_that_json_would_round_is_a_string() {
 
 #[tokio::test]
 async fn every_family_has_the_same_rows_as_changes_and_at_the_start() {
-    let (node, name) = (Node::new(), key("live:x"));
+    let node = Node::new();
+    let name = key("live:x");
     let server = start(&node).await;
     let mut feed = open(&server, "all", "").await.ready().await;
     node.write(|draft| {
@@ -102,8 +104,8 @@ async fn a_huge_change_is_sent_in_pages_and_reported_as_missed_news() {
     let node = Node::new();
     let server = start(&node).await;
     set(&node, "old", "v").await;
-    let (mut feed, mut news) =
-        (open(&server, "feed", UPGRADE).await.ready().await, open(&server, "news", "").await);
+    let mut feed = open(&server, "feed", UPGRADE).await.ready().await;
+    let mut news = open(&server, "news", "").await;
     assert_eq!(news.event().await["ready"], true);
     node.write(|draft| {
         (0..2000).for_each(|n| draft.map_set(&key("live:m"), n.to_string().as_bytes(), "v".into()).unwrap());

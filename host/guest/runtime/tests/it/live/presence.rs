@@ -35,7 +35,8 @@ async fn next_of(socket: &mut Connection, client: u64) -> Cursor {
 async fn two_nodes() -> ([Node; 2], [Server; 2]) {
     let nodes = [Node::new(), Node::elsewhere()];
     for (from, to) in [(0, 1), (1, 0)] {
-        let (mut link, bus) = (nodes[from].bus.outgoing(), nodes[to].bus.clone());
+        let mut link = nodes[from].bus.outgoing();
+        let bus = nodes[to].bus.clone();
         tokio::spawn(async move {
             while let Some(message) = link.recv().await {
                 assert!(message.payload.len() <= 64 << 10);

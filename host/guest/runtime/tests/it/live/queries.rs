@@ -31,7 +31,8 @@ fn title(title: &str) -> Value {
 async fn a_client_gets_the_result_and_then_each_different_one() {
     for headers in ["", UPGRADE] {
         let node = Node::new();
-        let (server, text) = (serve(&node, module("live-sql", NOTES)).await, "<script>\n\ndata: \"x\"");
+        let server = serve(&node, module("live-sql", NOTES)).await;
+        let text = "<script>\n\ndata: \"x\"";
         write_notes(&node, ["a"], text).await;
         let mut client = open(&server, &path(&[TITLES]), headers).await;
         assert_eq!(client.event().await, title(text));

@@ -109,7 +109,8 @@ async fn a_command_is_stopped_too_and_its_exit_waits_for_the_confirmation() {
 
 #[tokio::test]
 async fn a_lock_ends_with_the_event_handler_that_took_it() {
-    let ((node, cluster), mut other) = (Node::clustered(), Elsewhere::new());
+    let (node, cluster) = Node::clustered();
+    let mut other = Elsewhere::new();
     let module = handlers::start(&node, module("locks-handler")).await.unwrap();
     // These two calls would share a turn.
     let keys = ["run:lock=a;incr=n", "run:sleep;lock=b"];

@@ -40,7 +40,8 @@ async fn run(server: &Server, steps: &str) -> String {
 
 /// Starts a request, and does not wait for its response.
 fn start(server: &Server, target: &str) -> JoinHandle<Answer> {
-    let (addr, target) = (server.addr(), target.to_owned());
+    let addr = server.addr();
+    let target = target.to_owned();
     tokio::spawn(async move { get(addr, &target).await })
 }
 

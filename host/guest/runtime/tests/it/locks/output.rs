@@ -63,7 +63,8 @@ async fn peers_get_a_locked_turns_batch_only_after_it_is_synced() {
     let request = start(&server, "/200?lock=a;incr=n");
     cluster.seen("finish+batch a", 1).await;
     let batch = cluster.get(|state| state.last_batch.unwrap());
-    let (seen_here, is_offered) = (node.counter("n"), node.replica.vector().covers(batch));
+    let seen_here = node.counter("n");
+    let is_offered = node.replica.vector().covers(batch);
     syncs.set(false);
     assert_eq!((seen_here, is_offered), (2, false));
     assert_eq!(finish(request).await.status(), 200);

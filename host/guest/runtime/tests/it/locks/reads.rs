@@ -7,7 +7,8 @@ use numax_replica::Draft;
 /// Runs `before`, waits for a lock while another node commits `holder`, and runs `after`. The other node has already written
 /// the register `old` and the element `x` of the set `s`.
 async fn around(name: &str, before: &str, holder: impl FnOnce(&mut Draft), after: &str) -> (String, Node) {
-    let ((node, cluster), mut other) = (Node::clustered(), Elsewhere::new());
+    let (node, cluster) = Node::clustered();
+    let mut other = Elsewhere::new();
     let first = |d: &mut Draft| {
         d.register_set(&key("old"), "1".into()).and(d.set_add(&key("s"), "x".into())).unwrap()
     };

@@ -146,7 +146,8 @@ async fn waiters_for_a_stuck_name_give_way_to_other_requests() {
 async fn a_holder_that_traps_loops_or_loses_its_client_gives_its_share_up() {
     let (mut node, cluster) = Node::clustered();
     let impatient = load(Guest::Locks, "locks-loop", &policy().replace("60000", "50"));
-    let (server, impatient) = (server(&node, "locks-gone").await, serve(&node, impatient).await);
+    let server = server(&node, "locks-gone").await;
+    let impatient = serve(&node, impatient).await;
     assert_eq!(get(server.addr(), "/200?lock=a;incr=n;trap").await.status(), 500);
     cluster.seen("drop a", 1).await;
     assert_eq!(get(impatient.addr(), "/200?lock=a;incr=n;until=never").await.status(), 500);
@@ -189,7 +190,8 @@ async fn a_share_outlives_its_client_until_the_commit_is_applied() {
     // The committer is stuck in this callback, so the next batch stays in its queue.
     let (resume, paused) = std::sync::mpsc::channel::<()>();
     let (entered, has_entered) = tokio::sync::oneshot::channel();
-    let (replica, mut draft) = (node.replica.clone(), node.draft());
+    let replica = node.replica.clone();
+    let mut draft = node.draft();
     draft.counter_increment(&crate::node::key("pause"), 1).unwrap();
     let batch = draft.take();
     tokio::spawn(

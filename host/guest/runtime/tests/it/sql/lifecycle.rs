@@ -12,7 +12,8 @@ use std::time::Duration;
 
 #[tokio::test]
 async fn a_module_without_tables_opens_no_database() {
-    let (node, module) = (Node::new(), module("sql-none", ""));
+    let node = Node::new();
+    let module = module("sql-none", "");
     let server = serve(&node, module.clone()).await;
     server.runtime.prepare_tables(&module).await.unwrap();
     assert_fails(&query(&server, "SELECT 1").await, "invalid", "[tables]");
@@ -24,7 +25,8 @@ async fn a_module_without_tables_opens_no_database() {
 #[tokio::test]
 async fn a_command_has_its_tables_before_it_runs() {
     let node = Node::new();
-    let (runtime, policy) = (Runtime::new(engine(), node.backend()), format!("{OPEN}{NOTES}"));
+    let runtime = Runtime::new(engine(), node.backend());
+    let policy = format!("{OPEN}{NOTES}");
     let options = ModuleOptions { args: vec!["c".into(), "return".into()], ..Default::default() };
     let command = load_with(&engine(), Guest::Command, "sql-command", &policy, options);
     assert_eq!(runtime.run_command(&command).await.unwrap(), 0);
@@ -36,8 +38,8 @@ async fn a_command_has_its_tables_before_it_runs() {
 #[tokio::test]
 async fn two_versions_with_different_tables_both_follow_writes() {
     let node = Node::new();
-    let (old, new) =
-        (module("sql-versions", NOTES), module("sql-versions", &NOTES.replace("notes", "memos")));
+    let old = module("sql-versions", NOTES);
+    let new = module("sql-versions", &NOTES.replace("notes", "memos"));
     let server = serve(&node, old.clone()).await;
     server.runtime.prepare_tables(&old).await.unwrap();
     let query_time = server.runtime.tables_status("sql-versions").unwrap().query_time;

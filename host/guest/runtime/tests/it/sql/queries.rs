@@ -17,7 +17,8 @@ const COUNT: &str = "SELECT count(*) AS n FROM notes";
 async fn a_query_sees_every_batch_that_the_node_has_applied() {
     let node = Node::new();
     write_notes(&node, ["before"], "x").await;
-    let (server, mut elsewhere) = (serve(&node, module("sql-applied", NOTES)).await, Elsewhere::new());
+    let server = serve(&node, module("sql-applied", NOTES)).await;
+    let mut elsewhere = Elsewhere::new();
     for round in 0..10 {
         assert_eq!(query(&server, COUNT).await, json!([{ "n": 1 + 2 * round }]));
         write_notes(&node, [round], "here").await;
@@ -118,7 +119,8 @@ async fn a_scan_of_a_large_table_is_logged_once() {
 
 #[tokio::test]
 async fn an_operator_has_the_same_guards_and_can_abandon_a_query() {
-    let (node, module) = (Node::new(), module("sql-operator", NOTES));
+    let node = Node::new();
+    let module = module("sql-operator", NOTES);
     let server = serve(&node, module.clone()).await;
     let run = |statement: &str| server.runtime.query(&module, statement.to_owned(), Vec::new());
     assert!(matches!(run("DELETE FROM notes").await, Err(QueryError::Invalid(_))));

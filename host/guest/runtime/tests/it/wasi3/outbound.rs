@@ -22,7 +22,8 @@ async fn caller(node: &Node, name: &str) -> (Server, TcpListener) {
 }
 
 fn call(server: &Server, path: &str, listener: &TcpListener) -> JoinHandle<Answer> {
-    let (addr, target) = (server.addr(), format!("{path}?{}", listener.local_addr().unwrap()));
+    let addr = server.addr();
+    let target = format!("{path}?{}", listener.local_addr().unwrap());
     tokio::spawn(async move { soon("an answer", get(addr, &target)).await })
 }
 
@@ -94,7 +95,8 @@ async fn requests_run_concurrently() {
 async fn a_response_can_be_passed_on() {
     let node = Node::new();
     let (server, listener) = caller(&node, "wasi3-call-proxy").await;
-    let (answer, text) = (call(&server, "/call-proxy", &listener), "x".repeat(1 << 20));
+    let answer = call(&server, "/call-proxy", &listener);
+    let text = "x".repeat(1 << 20);
     reply(accept(&listener).await, &text).await;
     assert!(answer.await.unwrap().text() == text);
     server.idle().await;

@@ -156,7 +156,8 @@ async fn event_handlers_run_on_the_concurrent_engine() {
     let node = Node::new();
     let policy = format!("wasi = '0.3'\n{OPEN}cluster = true\nmessaging.subscribe = ['>']");
     let handlers = crate::handlers::start(&node, load(Guest::Events, "wasi3-events", &policy)).await.unwrap();
-    let (from, topic) = (node.replica.node(), "news.a".to_owned());
+    let from = node.replica.node();
+    let topic = "news.a".to_owned();
     node.bus.deliver(&Message { module: 0, node: from, topic, payload: "hello".into() });
     until("the handler's write", || node.counter(&format!("news.a hello {from}")) == 1).await;
     soon("the end", handlers.shutdown()).await;
@@ -185,12 +186,13 @@ async fn the_output_of_a_command_waits_for_its_reader() {
 #[tokio::test]
 async fn a_command_reads_standard_input_only_with_the_grant() {
     for (grant, expected) in [("stdin = true", "given\n"), ("", "")] {
-        let (args, stdin) =
-            (["command", "echo"].map(str::to_owned).into(), numax_runtime::Stdin::Given("given".into()));
+        let args = ["command", "echo"].map(str::to_owned).into();
+        let stdin = numax_runtime::Stdin::Given("given".into());
         let options = ModuleOptions { args, stdin, ..named("wasi3-stdin") };
         let module = substitute(&engine(), Guest::Command, &format!("{OPEN}{grant}"), options);
         let node = Node::new();
-        let ((out, mut stdout), (err, _stderr)) = (mpsc::channel(9), mpsc::channel(9));
+        let (out, mut stdout) = mpsc::channel(9);
+        let (err, _stderr) = mpsc::channel(9);
         match Runtime::new(engine(), node.backend()).run_command_for(&module, [out, err]).await {
             Ok(code) => assert_eq!((grant, code), ("stdin = true", 0)),
             Err(error) => assert!(grant.is_empty() && error.to_string().contains("stdin = true"), "{error}"),

@@ -69,7 +69,8 @@ async fn test(args: &ChaosArgs, signal_status: &Cell<u8>) -> Result<Report, Fail
 
     // Mistakes that are quick to find come before the build.
     let project = Project::open(&args.dir).map_err(Failure::usage)?;
-    let (env, (_, config)) = (variables(&args.env)?, local::project_settings(&project, BTreeMap::new())?);
+    let env = variables(&args.env)?;
+    let (_, config) = local::project_settings(&project, BTreeMap::new())?;
     args.command.first().map_or(Ok(()), |program| find_program(program))?;
     let address = args.http.unwrap_or(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
     let listener = TcpListener::bind(address).await.map_err(|error| {

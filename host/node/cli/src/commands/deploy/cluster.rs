@@ -110,7 +110,8 @@ async fn roll_back(
     published: &Published,
     undo: Result<Action, Failure>,
 ) -> Result<Published, Failure> {
-    let (undo, known) = (undo?, publisher.known().await?);
+    let undo = undo?;
+    let known = publisher.known().await?;
     if known.module.releases.first().is_none_or(|current| current.id != published.record.id().to_string()) {
         return Err(Failure::failed("another release has already replaced it"));
     }

@@ -23,7 +23,8 @@ pub(crate) fn run(args: &DeployArgs) -> Result<(), Failure> {
         false => (variables(&args.env)?, BTreeSet::new()),
     };
     let module = local_files(args, env)?;
-    let (name, upload) = (module.name(), crate::upload::read(&module)?);
+    let name = module.name();
+    let upload = crate::upload::read(&module)?;
     if args.dry_run && !args.check.is_empty() {
         note("a dry run starts no code, so it sends no checks");
     }
@@ -35,7 +36,8 @@ pub(crate) fn run(args: &DeployArgs) -> Result<(), Failure> {
 
 /// Finds the files that the arguments name.
 fn local_files(args: &DeployArgs, env: Vec<(String, String)>) -> Result<ModuleConfig, Failure> {
-    let (name, policy) = (args.name.clone(), args.policy.clone());
+    let name = args.name.clone();
+    let policy = args.policy.clone();
     let mut module = ModuleConfig { name, policy, env, ..ModuleConfig::file(&args.module) };
     if registry::is_reference(&module.path) {
         registry::resolve(&mut module, &args.registry, registry::Use::Deploy)?;

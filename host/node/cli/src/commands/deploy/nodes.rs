@@ -97,7 +97,8 @@ async fn stage_all(args: &DeployArgs, name: &str, upload: &Upload) -> Result<Vec
         }
         Ok(Staged { label, id, client, upload })
     };
-    let (mut staged, mut failures) = (Vec::new(), Vec::new());
+    let mut staged = Vec::new();
+    let mut failures = Vec::new();
     for group in clients.chunks(PARALLEL_UPLOADS) {
         for result in join_all(group.iter().cloned().map(&stage)).await {
             match result {

@@ -34,7 +34,8 @@ impl Watch {
 
     /// Says what has risen, if the new version must be rolled back.
     pub(super) fn alarm(&self) -> Option<String> {
-        let (old, new) = (self.old, sum(self.new.values().copied()));
+        let old = self.old;
+        let new = sum(self.new.values().copied());
         let has_risen = |count: fn(Traffic) -> u64, total: fn(Traffic) -> u64| {
             let expected = (2 * u128::from(count(old))).saturating_mul(total(new).max(1).into());
             u128::from(count(new)) >= (expected / u128::from(total(old).max(1))).saturating_add(MARGIN)
@@ -92,8 +93,8 @@ fn sum(all: impl Iterator<Item = Traffic>) -> Traffic {
 }
 
 fn describe(Traffic { responses, errors, denials, handler_calls, handler_failures, .. }: Traffic) -> String {
-    let (responses, denials) =
-        (counted(responses, "response", "responses"), counted(denials, "denial", "denials"));
+    let responses = counted(responses, "response", "responses");
+    let denials = counted(denials, "denial", "denials");
     let requests = format!("{responses}, {errors} with 5xx, and {denials}");
     match handler_calls {
         0 => requests,

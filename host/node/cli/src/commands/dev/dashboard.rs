@@ -23,7 +23,8 @@ pub(super) async fn start_all(sites: &mut [Site], config: &NodeConfig, screen: &
     let ip = configured.map(|it| it.ip).filter(|ip| ip.is_loopback()).unwrap_or(Ipv4Addr::LOCALHOST.into());
     let usual = if config.http.value.port() == 0 { 0 } else { USUAL_PORT };
     let mut port = configured.map_or(usual, |address| address.port);
-    let (token, are_several) = (random_token()?, sites.len() > 1);
+    let token = random_token()?;
+    let are_several = sites.len() > 1;
     for (number, site) in (1..).zip(sites) {
         let dashboard = match listen((ip, port).into(), &token).await {
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => {

@@ -392,9 +392,11 @@ impl<'a> Session<'a> {
 
 /// Builds at once, and then whenever files have changed since the last build began.
 fn build_always(project: &Project, colour: bool, tell: &UnboundedSender<Build>) {
-    let (mut changed, mut data) = (Vec::new(), Vec::new());
+    let mut changed = Vec::new();
+    let mut data = Vec::new();
     loop {
-        let (mut files, began) = (Files::of(vec![project.dir.clone()]), Instant::now());
+        let mut files = Files::of(vec![project.dir.clone()]);
+        let began = Instant::now();
         let _ = tell.send(Build::Begins(changed));
         let (say, said) = std::sync::mpsc::channel();
         let steps = tell.clone();

@@ -23,7 +23,8 @@ impl Offer {
         let least = Artifact::without_policy(&project.default_out()).map(|built| built.least_policy(false));
         let wanted = grant::as_imported(line, &least.unwrap_or_default());
         let (file, text) = read(project);
-        let (name, denied) = (file.file_name().unwrap_or_default().display(), screen.paint(33, "denied"));
+        let name = file.file_name().unwrap_or_default().display();
+        let denied = screen.paint(33, "denied");
         match grant::add(&text, self.0.iter().chain([&wanted]).map(String::as_str)) {
             Ok(new) if new == text => {}
             Ok(new) => {

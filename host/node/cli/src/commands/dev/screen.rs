@@ -38,7 +38,8 @@ impl Screen {
 
     /// The keys that are pressed; and apart from them `q`, which waits for nothing.
     pub(super) fn pressed() -> (UnboundedReceiver<char>, oneshot::Receiver<()>) {
-        let ((sender, keys), (quits, quit)) = (unbounded_channel(), oneshot::channel());
+        let (sender, keys) = unbounded_channel();
+        let (quits, quit) = oneshot::channel();
         // It waits for a key for as long as the process lives.
         std::thread::spawn(move || {
             let mut read = io::stdin().lock().bytes().map_while(Result::ok).map(char::from);
@@ -179,7 +180,8 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Log {
     fn on_event(&self, event: &Event<'_>, spans: Context<'_, S>) {
         let mut line = Line::default();
         event.record(&mut line);
-        let (Line { message, beside, policy_line, scanned_rows, statement }, screen) = (line, &self.screen);
+        let Line { message, beside, policy_line, scanned_rows, statement } = line;
+        let screen = &self.screen;
         if let Some(rows) = scanned_rows {
             return self.warn_of_scan(&statement, rows);
         }

@@ -121,9 +121,11 @@ impl Session {
     }
 
     fn list_jobs(&self, name: &str, args: &ListArgs) -> Result<(), Failure> {
-        let (queue, limit) = (self.find_queue(name)?, args.limit as usize);
+        let queue = self.find_queue(name)?;
+        let limit = args.limit as usize;
         let state = JobState::ALL.into_iter().find(|state| args.state.as_deref() == Some(state.name()));
-        let (mut jobs, mut cursor) = (Vec::new(), None);
+        let mut jobs = Vec::new();
+        let mut cursor = None;
         loop {
             let query = JobQuery { state, cursor, limit: Some(PAGE.min(limit - jobs.len())) };
             let page = self.node.call(async |client| client.jobs(queue, &query).await)?;

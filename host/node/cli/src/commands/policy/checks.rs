@@ -8,7 +8,8 @@ use numax_runtime::{SqlError, sql_dry_run};
 
 /// Runs each check on empty tables. Returns a warning for each one that already fails there. `file` is the policy's file.
 pub(crate) fn compile_checks(policy: &Policy, file: &Path) -> Result<Vec<String>, PolicyError> {
-    let (mut warnings, mut issues) = (Vec::new(), Vec::new());
+    let mut warnings = Vec::new();
+    let mut issues = Vec::new();
     for check in policy.checks() {
         let key = check.key();
         let issue = |message| Issue::new(check.span.clone(), message);

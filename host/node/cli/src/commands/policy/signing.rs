@@ -67,7 +67,9 @@ impl SubjectArgs {
         });
         let entry = match (entries.next(), entries.next()) {
             (Some(one), Some(other)) => {
-                let (file, one, other) = (self.module.display(), one.name(), other.name());
+                let file = self.module.display();
+                let one = one.name();
+                let other = other.name();
                 return Err(Failure::usage(format!(
                     "{file} is configured as both {one} and {other}; choose one with --name"
                 )));
@@ -94,7 +96,8 @@ impl SubjectArgs {
         if let Some(warning) = config.policy_warning() {
             eprintln!("warning: {warning}");
         }
-        let (name, policy_path) = (&config.name(), &config.policy_path());
+        let name = &config.name();
+        let policy_path = &config.policy_path();
         then(&node, Subject { name, module: &module, policy: &policy, policy_path })
     }
 }

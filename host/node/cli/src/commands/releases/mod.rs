@@ -68,7 +68,8 @@ fn row(module: &ModuleReleases, release: &ReleaseFacts) -> [String; 7] {
         (Some(hash), None) => hash.to_owned(),
     };
     let is_current = module.releases.first().is_some_and(|current| current.id == release.id);
-    let (is_active, is_ignored) = (history::is_active(module, release), history::is_ignored(module, release));
+    let is_active = history::is_active(module, release);
+    let is_ignored = history::is_ignored(module, release);
     let is_lost = release.lost && !is_ignored;
     let states =
         [(is_current, "current"), (is_ignored, "ignored"), (is_active, "active here"), (is_lost, "lost")];

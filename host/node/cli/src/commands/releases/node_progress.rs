@@ -116,7 +116,8 @@ fn progress(node: &ClusterNode, record: &Record, waited: Waited) -> Progress {
         None => return waited.waiting_or(Progress::Silent(NO_REPORT)),
         Some(versions) => versions,
     };
-    let (number, version) = (record.statement().number, versions.get(&record.statement().module));
+    let number = record.statement().number;
+    let version = versions.get(&record.statement().module);
     let pending =
         version.and_then(|version| version.pending.as_ref()).filter(|pending| pending.release >= number);
     let newest = pending.map(|pending| pending.release).or(version.and_then(|version| version.release));
@@ -184,7 +185,9 @@ mod tests {
 
     #[test]
     fn a_node_that_does_not_follow_ends_the_wait_with_a_reason() {
-        let (hash, files, variables) = (Hash([0; 32]), BTreeMap::new(), BTreeSet::new());
+        let hash = Hash([0; 32]);
+        let files = BTreeMap::new();
+        let variables = BTreeSet::new();
         let action = Action::Release(Content {
             component: hash,
             policy: hash,
@@ -192,7 +195,8 @@ mod tests {
             files,
             variables,
         });
-        let (module, supersedes) = ("app".to_owned(), BTreeSet::new());
+        let module = "app".to_owned();
+        let supersedes = BTreeSet::new();
         let statement = Statement { cluster: hash, module, number: 2, created_ms: 0, supersedes, action };
         let record = statement.sign(Vec::new(), |_| Ok::<_, ()>(Vec::new())).unwrap();
         let pending =

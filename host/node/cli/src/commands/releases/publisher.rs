@@ -103,7 +103,8 @@ impl Publisher {
         };
         let record = self.sign(known, action)?;
         let files = self.missing(files).await?;
-        let (sent_files, sent_bytes) = (files.len(), files.iter().map(|file| file.len() as u64).sum());
+        let sent_files = files.len();
+        let sent_bytes = files.iter().map(|file| file.len() as u64).sum();
         if sent_files > 0 {
             note(&format!(
                 "{label}: sending {} ({})",
@@ -126,8 +127,10 @@ impl Publisher {
     }
 
     fn sign(&self, known: &Known, action: Action) -> Result<Record, Failure> {
-        let (label, module) = (&self.label, &self.module);
-        let (number, created_ms) = (known.module.next_number, now_ms());
+        let label = &self.label;
+        let module = &self.module;
+        let number = known.module.next_number;
+        let created_ms = now_ms();
         // The node chooses the number, and could have the last one signed. A limit that grows always leaves a higher number.
         if number > created_ms {
             return Err(Failure::failed(format!(

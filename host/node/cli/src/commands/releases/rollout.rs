@@ -76,7 +76,8 @@ impl<'a> Rollout<'a> {
         let counts = |node: &&ClusterNode| !is_revoked(node) && !is_finished_command(node);
         for node in cluster.nodes.iter().chain(&unlisted).filter(counts) {
             let old = before.remove(&node.id).map(|(_, progress)| progress);
-            let (name, new) = (printable(&node.name), self.tracker.progress(node));
+            let name = printable(&node.name);
+            let new = self.tracker.progress(node);
             if old.as_ref() != Some(&new) {
                 note(&format!("{name}: {}", new.text()));
             }
@@ -108,7 +109,8 @@ impl<'a> Rollout<'a> {
 
     /// Prints the result. It is a failure if a reachable node does not follow the release.
     pub(crate) fn report(&self, as_json: bool) -> Result<(), Failure> {
-        let (title, done) = (self.published.title(), self.names(&Progress::Done).len() as u64);
+        let title = self.published.title();
+        let done = self.names(&Progress::Done).len() as u64;
         if as_json {
             print_json(&self.json());
         } else if self.published.dry_run {

@@ -26,7 +26,8 @@ pub(super) fn listener_settings(
             address.source
         ))
     };
-    let (cert, key) = (config.api_tls_cert.value.as_ref(), config.api_tls_key.value.as_ref());
+    let cert = config.api_tls_cert.value.as_ref();
+    let key = config.api_tls_key.value.as_ref();
     let api = ApiConfig {
         listen: listen.into(),
         token: token(&config.api_token_file, API_TOKEN_VARIABLE)?.ok_or_else(missing)?,

@@ -146,7 +146,8 @@ async fn listen_for_api(
     modules: &Modules,
 ) -> Result<Option<ApiListener>, Failure> {
     let Some(api) = api else { return Ok(None) };
-    let (address, source) = (api.listen, &config.api_listen.source);
+    let address = api.listen;
+    let source = &config.api_listen.source;
     let listener = ApiListener::start(api, Arc::new(modules.clone())).await;
     let listener = listener
         .map_err(|error| Failure::failed(format!("{source}: the API cannot listen on {address}: {error}")))?;
@@ -160,7 +161,8 @@ async fn start_dashboard(
     modules: &Modules,
 ) -> Result<Option<Dashboard>, Failure> {
     let Some(settings) = settings else { return Ok(None) };
-    let (address, source) = (settings.listen, &config.dashboard_listen.source);
+    let address = settings.listen;
+    let source = &config.dashboard_listen.source;
     let dashboard = super::dashboard::start(settings).await.map_err(|error| {
         Failure::failed(format!("{source}: the dashboard cannot listen on {address}: {error}"))
     })?;
@@ -248,7 +250,9 @@ async fn until_done(
     if lifetime == Lifetime::UntilSignal && modules.all().is_empty() {
         tracing::info!("the node runs without modules; `numax deploy` adds one");
     }
-    let (serving, node, settings) = (modules.clone(), node.clone(), config.clone());
+    let serving = modules.clone();
+    let node = node.clone();
+    let settings = config.clone();
     numax_tasks::spawn(async move {
         let address = serving.wait_for_listener().await;
         announce(settings.log_format.value, &format!("listening on {}", settings.http_url(address)));

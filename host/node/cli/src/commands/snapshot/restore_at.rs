@@ -21,14 +21,17 @@ pub(super) fn run(
     storage: Option<&str>,
     other_cluster: bool,
 ) -> Result<(), Failure> {
-    let (config, engine) = (settings(place)?, engine(storage)?);
+    let config = settings(place)?;
+    let engine = engine(storage)?;
     let at_ms = (at != "latest").then(|| past_time(at)).transpose()?;
-    let (datastore, target) = (&config.datastore.value, RestoreTarget::of(&config, other_cluster));
+    let datastore = &config.datastore.value;
+    let target = RestoreTarget::of(&config, other_cluster);
     let is_own_cluster =
         |cluster: Option<&str>, facts: &Facts| target.is_same_cluster(cluster, facts) == Some(true);
     let choice = Choice { at_ms, from, known: &target.known(), is_own_cluster: &is_own_cluster };
     let plan = Plan::new(&config.snapshots().map_err(failed)?, &choice).map_err(Failure::failed)?;
-    let (adoption, time_ms) = (target.adoption(plan.cluster(), plan.facts()), plan.time_ms());
+    let adoption = target.adoption(plan.cluster(), plan.facts());
+    let time_ms = plan.time_ms();
 
     // This creates a key, so it comes after the choice: a refused restore must leave nothing behind.
     let node = config.node_key().map_err(Failure::failed)?.id();

@@ -28,7 +28,8 @@ fn compare(args: &DiffArgs) -> Result<bool, Failure> {
     let options = Options { all: args.all, kinds: kinds(args.family.as_deref()).map_err(failure)?, prefix };
     clean_up_on_signals();
     let open = |dir| Store::open(dir, args.scratch.scratch.as_deref()).map_err(failure);
-    let (a, b) = (open(&args.a)?, open(&args.b)?);
+    let a = open(&args.a)?;
+    let b = open(&args.b)?;
     let mut steps = Steps::new();
     let found = diff(&a, &b, &options, |values| {
         if values % EVERY == 0 {

@@ -12,7 +12,9 @@ use crate::progress::with_ticks;
 use crate::target::{Running, failure};
 
 pub(crate) fn run(args: &HistoryArgs) -> Result<(), Failure> {
-    let (key, family, from) = (args.key.clone(), args.family.clone(), args.from.clone());
+    let key = args.key.clone();
+    let family = args.family.clone();
+    let from = args.from.clone();
     let query = HistoryQuery { key, family, from, limit: Some(args.limit) };
     let history = ask(&args.target.connect()?, async |node| node.key_history(&query).await)?;
     if args.json {

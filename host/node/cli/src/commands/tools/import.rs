@@ -29,7 +29,8 @@ impl Destination {
         if let Some(node) = target.connect_if_running()? {
             return Ok(Self::Node(Box::new(node)));
         }
-        let (dir, runtime) = (target.data.dir()?, runtime()?);
+        let dir = target.data.dir()?;
+        let runtime = runtime()?;
         let datastore = OfflineDatastore::open(&dir).map_err(Failure::failed)?;
         Ok(Self::Datastore(Box::new((runtime, datastore.ok_or_else(|| Failure::no_datastore(&dir))?))))
     }
@@ -49,7 +50,9 @@ impl Destination {
         mut show: impl FnMut(Vec<LinePreview>),
     ) -> Result<Imported, Failure> {
         let meter = Meter::new(if options.dry_run { "checking" } else { "importing" });
-        let (mut offset, mut line, mut total) = (0, 1, Imported::default());
+        let mut offset = 0;
+        let mut line = 1;
+        let mut total = Imported::default();
         while let chunk = input.chunk(offset)?
             && !chunk.is_empty()
         {
@@ -122,7 +125,8 @@ fn import(destination: &Destination, input: &mut Input, check: ImportOptions) ->
 
 /// Lists the lines that would change a key or be refused. Fails if one would be refused.
 fn preview(destination: &Destination, input: &mut Input, check: ImportOptions) -> Result<(), Failure> {
-    let (mut tally, options) = (Tally::default(), ImportOptions { preview: true, ..check });
+    let mut tally = Tally::default();
+    let options = ImportOptions { preview: true, ..check };
     let checked = destination
         .send_all(input, options, |lines| {
             let rows = Vec::from_iter(lines.into_iter().filter_map(|line| tally.add(line)));

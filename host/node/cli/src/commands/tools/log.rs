@@ -122,7 +122,8 @@ fn filter(args: &ExportArgs) -> Result<Filter, Failure> {
 }
 
 fn past_time(text: &str) -> Result<u64, Failure> {
-    let (now_ms, wrong) = (now_ms(), |error: String| Failure::usage(format!("--until: {error}")));
+    let now_ms = now_ms();
+    let wrong = |error: String| Failure::usage(format!("--until: {error}"));
     let time = parse_time(text, now_ms).map_err(wrong)?;
     super::history::warn(time.note.as_slice());
     if time.ms > now_ms {
@@ -145,6 +146,7 @@ fn with_id(origin: &str, datastore: &Path) -> Result<String, Failure> {
 fn numbers(text: &str) -> Result<RangeInclusive<u64>, Failure> {
     let wrong = || Failure::usage(format!("--seq {text}: expected a number or a range such as 120..130"));
     let (first, last) = text.split_once("..").unwrap_or((text, text));
-    let (first, last) = (first.parse().map_err(|_| wrong())?, last.parse().map_err(|_| wrong())?);
+    let first = first.parse().map_err(|_| wrong())?;
+    let last = last.parse().map_err(|_| wrong())?;
     if first <= last { Ok(first..=last) } else { Err(wrong()) }
 }

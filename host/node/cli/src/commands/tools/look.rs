@@ -89,7 +89,9 @@ fn check_output(written: io::Result<()>) -> Result<(), Failure> {
 }
 
 pub(crate) fn inspect(args: &InspectArgs) -> Result<(), Failure> {
-    let (family, row, limit) = (args.family.clone(), args.row.clone(), Some(args.limit));
+    let family = args.family.clone();
+    let row = args.row.clone();
+    let limit = Some(args.limit);
     let query = ValueQuery { family, rows: true, row, limit, ..ValueQuery::default() };
     values(&args.look, &args.key, &query, args.json)
 }
@@ -119,10 +121,13 @@ fn values(args: &LookArgs, key: &str, query: &ValueQuery, json: bool) -> Result<
 }
 
 pub(crate) fn keys(args: &KeysArgs) -> Result<(), Failure> {
-    let (prefix, family, at) = (args.prefix.clone(), args.family.clone(), args.at.clone());
+    let prefix = args.prefix.clone();
+    let family = args.family.clone();
+    let at = args.at.clone();
     let source = Source::open(&args.look, at.as_deref())?;
     let query = KeyQuery { prefix, family, at, ..KeyQuery::default() };
-    let (mut out, mut first) = (BufWriter::new(io::stdout().lock()), true);
+    let mut out = BufWriter::new(io::stdout().lock());
+    let mut first = true;
     source.write_keys(query, |found| match args.json {
         true => write!(out, "{}{}", if std::mem::take(&mut first) { "[\n  " } else { ",\n  " }, json!(found)),
         false => writeln!(out, "{} {}", found.family, escape_bidi(&found.key)),
@@ -134,8 +139,8 @@ pub(crate) fn keys(args: &KeysArgs) -> Result<(), Failure> {
 }
 
 pub(crate) fn export(args: &ExportKeysArgs) -> Result<(), Failure> {
-    let (source, mut out) =
-        (Source::open(&args.look, args.at.as_deref())?, BufWriter::new(io::stdout().lock()));
+    let source = Source::open(&args.look, args.at.as_deref())?;
+    let mut out = BufWriter::new(io::stdout().lock());
     let query = KeyQuery {
         prefix: args.prefix.clone(),
         family: args.family.clone(),

@@ -41,7 +41,8 @@ impl Output {
             "summary": result.ok(),
             "error": result.err().map(|failure| failure.text(false).trim_start_matches("error: ").to_owned()),
         });
-        let (rest, before) = (format!("{rest:#}"), if self.has_entries { "\n  " } else { START });
+        let rest = format!("{rest:#}");
+        let before = if self.has_entries { "\n  " } else { START };
         print_checked(&format!("{before}],{}\n", rest.strip_prefix('{').unwrap_or(&rest)))?;
         self.failure.map_or(Ok(()), Err)
     }

@@ -65,8 +65,10 @@ pub(crate) fn run(args: &UndoArgs) -> Result<(), Failure> {
         write: args.yes,
         ignore_unreachable: args.ignore_unreachable,
     };
-    let (mut facts, mut last_progress) = (Facts::default(), None::<Instant>);
-    let (mut json, mut text) = (json::Output::default(), text::Output::new(args.yes));
+    let mut facts = Facts::default();
+    let mut last_progress = None::<Instant>;
+    let mut json = json::Output::default();
+    let mut text = text::Output::new(args.yes);
     let show = |event| match event {
         UndoEvent::Started { from, to } => {
             let verb = if args.yes { "undoing" } else { "preview of undoing" };
@@ -149,7 +151,8 @@ impl UndoArgs {
 /// The arguments after `undo` that are not its own. They name the node.
 fn target_flags() -> Vec<String> {
     let all = std::env::args_os().map(|word| word.to_string_lossy().into_owned());
-    let (mut words, mut kept) = (all.skip_while(|word| word != "undo").skip(1), Vec::new());
+    let mut words = all.skip_while(|word| word != "undo").skip(1);
+    let mut kept = Vec::new();
     while let Some(word) = words.next() {
         match word.split_once('=').map_or((word.as_str(), false), |(flag, _)| (flag, true)) {
             ("--from" | "--to" | "--prefix", false) => _ = words.next(),

@@ -27,7 +27,8 @@ impl Output {
                 .as_ref()
                 .map_or_else(|| "absent".to_owned(), |value| format!("\"{}\"", clip(value, VALUE_CHARS)))
         };
-        let (current, earlier) = (value(&entry.current), value(&entry.earlier));
+        let current = value(&entry.current);
+        let earlier = value(&entry.earlier);
         let (label, detail) = match entry.outcome {
             UndoOutcome::AlreadyRestored => return,
             UndoOutcome::Restored => {

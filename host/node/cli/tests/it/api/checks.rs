@@ -15,7 +15,8 @@ const DEPLOY: &str = "deploy app.wasm --node a --node b";
 
 /// Runs a command while a client requests a path.
 pub fn under_load(node: &Node, path: &str, command: impl FnOnce() -> Ended) -> Ended {
-    let (url, ended) = (node.listener("http"), OnceLock::new());
+    let url = node.listener("http");
+    let ended = OnceLock::new();
     fetch(&url, path);
     std::thread::scope(|scope| {
         scope.spawn(|| {
@@ -31,7 +32,8 @@ pub fn under_load(node: &Node, path: &str, command: impl FnOnce() -> Ended) -> E
 
 #[test]
 fn a_version_takes_traffic_only_after_its_checks() {
-    let (site, web) = (Site::new(), guest("examples/web"));
+    let site = Site::new();
+    let web = guest("examples/web");
     let nodes = ["a", "b"].map(|data| site.serve(data, ""));
     site.write_app(&web, "1");
     site.numax(&format!("{DEPLOY} --check /recurse")).expect(1, &["GET /recurse failed", "trapped"]);
@@ -60,7 +62,8 @@ fn a_version_takes_traffic_only_after_its_checks() {
 
 #[test]
 fn rising_denials_or_errors_roll_every_node_back() {
-    let (site, web) = (Site::new(), guest("examples/web"));
+    let site = Site::new();
+    let web = guest("examples/web");
     let nodes = ["a", "b"].map(|data| site.serve(data, ""));
     site.write_app(&web, "1");
     site.numax(DEPLOY).expect(0, &[]);

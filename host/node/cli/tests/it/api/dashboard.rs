@@ -212,7 +212,8 @@ fn hostile_and_large_values_stay_short_text() {
         assert!(!body.contains("<script>") && !body.contains('\x1b') && body.len() < 40_000, "{body}");
     }
 
-    let (mut next, mut listed) = (Some("values?prefix=many".to_owned()), Vec::new());
+    let mut next = Some("values?prefix=many".to_owned());
+    let mut listed = Vec::new();
     while let Some(path) = next {
         let body = dashboard.get(&path).body;
         listed.push(body.matches(">many:").count());

@@ -19,7 +19,8 @@ fn field(nodes: &[Node], name: &str) -> Vec<Value> {
 
 #[test]
 fn three_nodes_are_updated_under_load_without_a_failed_request() {
-    let (site, web) = (Site::new(), guest("examples/web"));
+    let site = Site::new();
+    let web = guest("examples/web");
     let nodes = ["a", "b", "c"].map(|data| site.serve(data, "--listen 127.0.0.1:0"));
     for node in &nodes[1..] {
         node.call("POST peers", json!({ "address": nodes[0].listener("cluster") }).to_string())
@@ -33,7 +34,8 @@ fn three_nodes_are_updated_under_load_without_a_failed_request() {
     }
     assert_eq!(nodes[0].get("modules"), json!([]));
     site.numax(&deploy(&nodes)).expect(0, &[]);
-    let (old, visits) = (field(&nodes, "sha256"), AtomicU64::new(0));
+    let old = field(&nodes, "sha256");
+    let visits = AtomicU64::new(0);
 
     site.write_app(&second, "2");
     let clients = std::sync::Barrier::new(2 * nodes.len() + 1);

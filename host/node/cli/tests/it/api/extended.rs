@@ -115,7 +115,8 @@ fn a_damaged_or_incomplete_file_imports_nothing() {
     let node = site.serve("d", "");
     import(&site, "d", &file("f", &content(8 * CHUNK)), "").says(0, &[]);
     let exported = export(&site, "d").replace(r#""key":"f""#, r#""key":"g""#);
-    let (lines, first) = (Vec::from_iter(exported.split_inclusive('\n')), line("registers", "r", json!("v")));
+    let lines = Vec::from_iter(exported.split_inclusive('\n'));
+    let first = line("registers", "r", json!("v"));
     for (text, error) in [
         (lines[..7].concat(), "ends in the middle of a file"),
         (lines[1..].concat(), "line 2: the file \"g\" lacks its lines before offset 131072"),

@@ -36,7 +36,8 @@ fn a_deleted_or_edited_document_comes_back() {
         [RICH, DELETION].map(|update| line("docs", "rich", json!({ "update": update }))).into();
     import(&site, &edit, "").expect(1, &["line 1:", "nothing was imported"]);
     import(&site, seed.clone() + &line("docs", "plain", json!("a note")), "").expect(0, &[]);
-    let (backup, content) = (export(&site, ""), value(&site, "rich")["content"].take());
+    let backup = export(&site, "");
+    let content = value(&site, "rich")["content"].take();
     import(&site, &backup, "").expect(0, &[]);
     assert_eq!(export(&site, ""), backup, "an unchanged document keeps its ids");
 

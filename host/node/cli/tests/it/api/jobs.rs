@@ -55,7 +55,8 @@ fn a_node_without_the_module_lists_retries_and_cancels_the_jobs_of_its_peer() {
     // The pause keeps the jobs from starting before b has them.
     site.numax("jobs pause mail --data a").expect(0, &[]);
     let failed = [(); 3].map(|()| enqueue(&a, "mail", 0, "job+fail"));
-    let (delayed, running) = (enqueue(&a, "mail", DAY_MS, "incr=sent"), enqueue(&a, "mail", 0, "hang"));
+    let delayed = enqueue(&a, "mail", DAY_MS, "incr=sent");
+    let running = enqueue(&a, "mail", 0, "hang");
     until("b has the jobs", || counts(&b, "mail") == [5, 0, 0]);
     assert!(status().contains("the queue mail of jobs is paused; 5 jobs are waiting"), "{}", status());
     jobs("pause mail").expect(1, &["paused already"]);
@@ -205,7 +206,8 @@ fn an_empty_queue_is_not_failing_and_the_jobs_of_a_removed_module_are_reported()
 fn undo_export_and_import_leave_jobs_alone_and_a_restored_node_waits_for_its_operator() {
     let site = Site::new();
     write_app(&site, &["mail"]);
-    let (node, from) = (start(&site, "a", ""), time(now_ms()));
+    let node = start(&site, "a", "");
+    let from = time(now_ms());
     site.numax("jobs pause mail --data a").expect(0, &[]);
     let id = enqueue(&node, "mail", 0, "incr=sent");
     let key = format!("__nx/jobs/jobs/mail/{id}");

@@ -77,7 +77,8 @@ fn keys_with_reserved_characters_are_listed_in_pages() {
         for key in keys.iter().chain(&["..", "b"]) {
             numax(format!("set {key} {key} --family {family}"));
         }
-        let (mut listed, mut cursor) = (Vec::new(), Some(String::new()));
+        let mut listed = Vec::new();
+        let mut cursor = Some(String::new());
         while let Some(after) = cursor {
             let page = node.get(&format!("keys?prefix=a&family={family}&limit=2&cursor={after}"));
             listed.push(Vec::from_iter(page["keys"].as_array().unwrap().iter().map(|it| it["key"].clone())));

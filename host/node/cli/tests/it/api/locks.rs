@@ -109,7 +109,8 @@ fn the_names_of_a_killed_holder_are_reported_until_an_operator_releases_each() {
 #[test]
 fn receipts_move_with_an_export_and_are_undone_or_removed_only_by_name() {
     let site = Site::new();
-    let (old, new) = (start(&site, "old", ""), start(&site, "new", ""));
+    let old = start(&site, "old", "");
+    let new = start(&site, "new", "");
     let from = time(now_ms());
     assert_eq!(run(&old, "shop", "once=order-1,3600000;next=__orders"), "true|1");
     site.write("all.jsonl", site.numax("export --data old").expect(0, &[]).out);

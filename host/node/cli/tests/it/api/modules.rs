@@ -68,7 +68,8 @@ fn a_bad_upload_changes_nothing() {
 
 #[test]
 fn the_old_version_serves_while_an_init_fails_or_hangs() {
-    let (site, reactor) = (Site::new(), guest("examples/reactor"));
+    let site = Site::new();
+    let reactor = guest("examples/reactor");
     let node = site.serve("d", "");
     let failing: &[Part] = &[("env", b"FAIL_INIT=no shelf")];
     upload(&node, "app", &reactor, "0", failing).problem(409, "no shelf");
@@ -81,7 +82,8 @@ fn the_old_version_serves_while_an_init_fails_or_hangs() {
     let node = site.serve("d", "");
     std::thread::scope(|scope| {
         let waiting: Part = ("env", b"WAIT_IN_INIT=yes");
-        let (node, reactor) = (&node, &reactor);
+        let node = &node;
+        let reactor = &reactor;
         scope.spawn(move || upload(node, "app", reactor, "3", &[waiting]).expect(200, ""));
         scope.spawn(move || {
             node.upload("new", &[("component", reactor), ("policy", GRANTS.as_bytes()), waiting])
@@ -169,7 +171,8 @@ fn upload_with_folder(node: &Node, name: &str, folder: &std::path::Path, write: 
 fn a_stopped_module_keeps_its_folders_until_it_is_removed() {
     let site = Site::new();
     site.write("f/sub/file", "");
-    let (node, folder) = (site.serve("d", ""), site.path().join("f"));
+    let node = site.serve("d", "");
+    let folder = site.path().join("f");
     upload_with_folder(&node, "reader", &folder.join("sub"), false).expect(201, "");
     node.call("POST modules/reader/stop", "").expect(200, "");
     upload_with_folder(&node, "writer", &folder, true)

@@ -50,7 +50,8 @@ fn a_revoked_node_is_not_ready_and_refuses_replicated_writes() {
     }
     let a = site.serve("a", "--listen 127.0.0.1:0");
     let peer = format!("--peer {}", a.listener("cluster"));
-    let (b, c) = (site.serve("b", &format!("app.wasm {peer}")), site.serve("c", &peer));
+    let b = site.serve("b", &format!("app.wasm {peer}"));
+    let c = site.serve("c", &peer);
     until_state(&b, "ready");
     visit(&b).expect(200, "");
     let ids = [&b, &c].map(|node| node.get("node")["id"].as_str().unwrap().to_owned());
@@ -103,7 +104,8 @@ fn a_node_is_not_ready_while_its_disk_is_full() {
 #[test]
 fn a_follower_whose_disk_is_full_of_files_recovers_when_they_are_deleted() {
     let Some(disk) = SmallDisk::new(48) else { return };
-    let (site, data) = (Site::new(), disk.path().join("data"));
+    let site = Site::new();
+    let data = disk.path().join("data");
     let a = site.serve("a", "--listen 127.0.0.1:0");
     let mut b = site.serve(data.to_str().unwrap(), &format!("--peer {}", a.listener("cluster")));
     until_connected(&a);

@@ -67,7 +67,8 @@ fn a_lost_cluster_comes_back_with_every_nodes_writes_and_its_name_members_and_vo
     let flags = format!("{HISTORY} --cluster shop --voter a --voter b");
     let a = start(&site, "a", None, &flags);
     let b = start(&site, "b", Some(&a), &flags);
-    let (lost_b, address) = (id(&b), a.listener("cluster"));
+    let lost_b = id(&b);
+    let address = a.listener("cluster");
     ok(&site, "set shared 1 --data a");
     until("b has the write", || has(&site, "b", "shared"));
     stop(b);
@@ -190,7 +191,8 @@ fn a_node_that_lost_its_volume_keeps_its_last_good_snapshot() {
     until("status names the snapshot", || troubles(&node).contains(&good));
     std::thread::sleep(std::time::Duration::from_millis(2500));
     // The node stops waiting for its peers after a while, so its state is read after the snapshots.
-    let (count, state) = (snapshots().len(), node.get("node")["state"].clone());
+    let count = snapshots().len();
+    let state = node.get("node")["state"].clone();
     assert!(count == 1 || state != "catching-up", "a node that is catching up takes no snapshot");
     stop(node);
 

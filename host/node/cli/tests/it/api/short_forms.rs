@@ -7,7 +7,8 @@ use super::support::{EMPTY, EMPTY_SHA256, Site, form, policy};
 #[test]
 fn a_module_is_posted_with_its_name_as_a_part() {
     let site = Site::new();
-    let (node, policy) = (site.serve("d", ""), policy("/*"));
+    let node = site.serve("d", "");
+    let policy = policy("/*");
     let parts =
         [("component", EMPTY), ("policy", policy.as_bytes()), ("files:version", b"1"), ("name", b"shop")];
     node.call("POST modules", form(&parts[..3])).problem(400, "no `name` part");

@@ -9,7 +9,8 @@ fn the_status_the_peers_and_the_metrics_name_the_build() {
     let site = Site::new();
     let a = site.serve("a", "--listen 127.0.0.1:0");
     let _b = site.serve("b", &format!("--listen 127.0.0.1:0 --peer {}", a.listener("cluster")));
-    let (commit, date) = (env!("BUILD_COMMIT"), env!("BUILD_COMMIT_DATE"));
+    let commit = env!("BUILD_COMMIT");
+    let date = env!("BUILD_COMMIT_DATE");
     until("b reports its commit", || a.get("peers")[0]["commit"] == commit);
     for facts in [&a.get("node"), &a.get("peers")[0]] {
         assert_eq!([&facts["version"], &facts["commit"]], [env!("CARGO_PKG_VERSION"), commit]);
@@ -89,7 +90,8 @@ fn the_status_shows_copies_the_last_snapshot_and_the_certificate() {
 fn a_direction_override_in_a_key_is_printed_as_an_escape() {
     let site = Site::new();
     let node = site.serve("a", "");
-    let (key, escaped) = ("bill\u{202e}fdp.exe", r"bill\xe2\x80\xaefdp.exe");
+    let key = "bill\u{202e}fdp.exe";
+    let escaped = r"bill\xe2\x80\xaefdp.exe";
     site.numax(&format!("set {key} 1 --data a")).expect(0, &[]);
     for command in ["keys".to_owned(), format!("get {escaped}"), format!("inspect {key}")] {
         let out = site.numax(&format!("{command} --data a")).expect(0, &[]).out;

@@ -44,7 +44,8 @@ fn a_preview_names_the_command_that_restores_and_that_one_names_its_own_undo() {
         json!({ "family": "claims", "key": "shop:name", "value": { "owner": "ada" } }).to_string(),
     );
     site.numax("import claim.jsonl --data d").expect(0, &[]);
-    let (good, from) = (export(&site, "d"), moment());
+    let good = export(&site, "d");
+    let from = moment();
     for key in ["shop:motd", "shop:queue"] {
         site.numax(&format!("remove {key} --data d")).expect(0, &[]);
     }

@@ -160,7 +160,8 @@ fn a_changed_file_reloads_the_module_and_a_bad_one_does_not() {
     replace(&site, "vars", "KEY=hunter1");
     report(&node, "shop", "running");
 
-    let (http, is_done) = (node.listener("http"), AtomicBool::new(false));
+    let http = node.listener("http");
+    let is_done = AtomicBool::new(false);
     std::thread::scope(|scope| {
         let _done = Done(&is_done);
         scope.spawn(|| {

@@ -227,7 +227,8 @@ fn the_changelog_has_each_removed_name() {
 #[test]
 fn no_released_name_is_removed() {
     let folder = unpack(RELEASES[0], &["components", "backups", "redb"]);
-    let (at, mut names) = (folder.path(), Names::default());
+    let at = folder.path();
+    let mut names = Names::default();
     names.flags(at);
     names.settings(at);
     names.policy_keys("policy $", &serde_json::from_str(&ok(at, "policy schema")).unwrap());

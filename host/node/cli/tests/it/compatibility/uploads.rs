@@ -9,7 +9,8 @@ use crate::api::support::{Site, until};
 fn an_uploaded_module_starts_and_can_go_back_to_its_previous_version() {
     // The first release had no uploads. Later ones are covered by the releases in `app_data`.
     for release in &RELEASES[1..2] {
-        let (site, folder) = (Site::new(), unpack(release, &["uploads"]));
+        let site = Site::new();
+        let folder = unpack(release, &["uploads"]);
         let datastore = folder.path().join("uploads");
         let record = std::fs::read(datastore.join("uploaded-modules/web/module.json")).unwrap();
         let record: serde_json::Value = serde_json::from_slice(&record).unwrap();

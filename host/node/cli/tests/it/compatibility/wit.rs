@@ -9,7 +9,9 @@ use super::{RELEASES, unpack};
 /// Each declaration with the scopes around it, without comments, spaces and version numbers.
 fn declarations(source: &str) -> BTreeSet<String> {
     let code: String = source.lines().map(|line| line.split("//").next().unwrap()).collect();
-    let (mut found, mut scopes, mut item) = (BTreeSet::new(), Vec::new(), String::new());
+    let mut found = BTreeSet::new();
+    let mut scopes = Vec::new();
+    let mut item = String::new();
     for piece in code.split_inclusive(['{', '}', ';']) {
         item += piece.split('@').next().unwrap();
         let keyword = item.split_whitespace().next().unwrap_or_default();

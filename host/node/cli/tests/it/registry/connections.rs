@@ -23,7 +23,8 @@ fn with_tls() -> Setup {
 
 /// A proxy that makes tunnels to one server. It reports the head of each request.
 fn tunnelling_proxy(server: SocketAddr) -> (SocketAddr, mpsc::Receiver<Vec<String>>) {
-    let (listener, (report, heads)) = (TcpListener::bind("127.0.0.1:0").unwrap(), mpsc::channel());
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let (report, heads) = mpsc::channel();
     let address = listener.local_addr().unwrap();
     thread::spawn(move || {
         for mut client in listener.incoming().flatten() {
@@ -76,7 +77,8 @@ fn the_proxy_variables_are_followed() {
     assert!(head.contains(&"proxy-authorization: Basic YTpi".to_owned()), "{head:?}");
 
     // The second registry stands in for a proxy that forwards plain requests.
-    let (mut setup, proxy) = (Setup::new(), Registry::start(None));
+    let mut setup = Setup::new();
+    let proxy = Registry::start(None);
     let origin = format!("http://{}/", setup.registry.address);
     proxy.rule(move |request| (!request.target.starts_with(&origin)).then(|| (400, String::new())));
     setup.variables.push(("HTTP_PROXY", format!("http://{}", proxy.address)));

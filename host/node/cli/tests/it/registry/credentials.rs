@@ -100,7 +100,8 @@ fn a_password_or_an_identity_token_is_exchanged_for_a_token() {
     let realm = format!("http://{}/token", setup.registry.address);
     setup.registry.state().headers = format!("www-authenticate: Bearer realm=\"{realm}\",service=\"s\"\r\n");
     setup.registry.rule(|request| {
-        let (login, form) = (request.header("authorization"), String::from_utf8_lossy(&request.body));
+        let login = request.header("authorization");
+        let form = String::from_utf8_lossy(&request.body);
         let token = |token| Some((200, json!({ "access_token": token }).to_string()));
         match (request.target.starts_with("/token"), login) {
             (true, None) if form.contains("service=s&grant_type=refresh_token&refresh_token=new&") => {
@@ -125,7 +126,8 @@ fn a_password_or_an_identity_token_is_exchanged_for_a_token() {
 
 #[test]
 fn another_server_gets_no_credentials_through_a_redirect_or_an_upload_location() {
-    let (setup, storage) = (Setup::with_password(), Setup::new());
+    let setup = Setup::with_password();
+    let storage = Setup::new();
     setup.store_login(&json!({ "auth": LOGIN }));
     storage.registry.rule(|request| request.header("authorization").map(|_| (400, String::new())));
     let locate = |path: &str| {

@@ -54,7 +54,8 @@ impl Registry {
     pub fn start(tls: Option<ServerConfig>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let registry = Self { address: listener.local_addr().unwrap(), state: Arc::default() };
-        let (state, tls) = (registry.state.clone(), tls.map(Arc::new));
+        let state = registry.state.clone();
+        let tls = tls.map(Arc::new);
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let _ = match tls.clone() {
@@ -95,7 +96,8 @@ fn serve(stream: impl Read + Write, state: &Mutex<State>) -> io::Result<()> {
     let head =
         Vec::from_iter((&mut stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty()));
     let mut words = head.first().ok_or(io::ErrorKind::UnexpectedEof)?.split(' ').map(str::to_owned);
-    let (method, target) = (words.next().unwrap(), words.next().unwrap());
+    let method = words.next().unwrap();
+    let target = words.next().unwrap();
     let state = &mut *state.lock().unwrap();
     state.requests += 1;
     let mut request =

@@ -93,7 +93,8 @@ fn a_token_may_expire_during_a_push() {
 
 #[test]
 fn a_refused_blob_is_reported_with_the_reason_and_leaves_no_tag() {
-    let (setup, received) = (Setup::new(), Arc::new(AtomicUsize::new(0)));
+    let setup = Setup::new();
+    let received = Arc::new(AtomicUsize::new(0));
     setup.grow(MIB);
     let count = received.clone();
     setup.registry.rule(move |request| {

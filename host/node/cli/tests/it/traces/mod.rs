@@ -67,8 +67,10 @@ fn assert_attributes(span: &Span, expected: &[(&str, &str)]) {
 
 #[test]
 fn one_trace_shows_a_request_and_the_nodes_that_apply_its_write() {
-    let (collector, server) = (Receiver::start(200, None), Receiver::start(200, None));
-    let (site, otel) = (site(&server.url), format!("EXPORTER_OTLP_ENDPOINT={}", collector.url));
+    let collector = Receiver::start(200, None);
+    let server = Receiver::start(200, None);
+    let site = site(&server.url);
+    let otel = format!("EXPORTER_OTLP_ENDPOINT={}", collector.url);
     let flags = "run app.wasm --listen 127.0.0.1:0 --copies 3 --copies-wait 2m --http-access-log true";
     let mut a = start(&site, "a", flags, &format!("{otel} SERVICE_NAME=shop RESOURCE_ATTRIBUTES=zone=north"));
     let peer = format!("serve --peer {}", address(&mut a, "cluster listening on "));
@@ -123,7 +125,8 @@ fn one_trace_shows_a_request_and_the_nodes_that_apply_its_write() {
 
 #[test]
 fn the_span_of_a_job_links_to_the_request_that_enqueued_it() {
-    let (collector, site) = (Receiver::start(200, None), Site::new());
+    let collector = Receiver::start(200, None);
+    let site = Site::new();
     site.write("app.wasm", guest("examples/jobs"));
     site.write("app.policy.toml", "[capabilities]\nnetwork.serve = true\ncounters = ['*']\n[queues.mail]\n");
     let otel = format!("EXPORTER_OTLP_ENDPOINT={} TRACES_SAMPLER=parentbased_always_off", collector.url);
@@ -152,7 +155,8 @@ fn the_span_of_a_job_links_to_the_request_that_enqueued_it() {
 
 #[test]
 fn an_unsampled_request_has_a_trace_id_but_no_spans_and_shutdown_exports_the_rest() {
-    let (collector, server) = (Receiver::start(200, None), Receiver::start(200, None));
+    let collector = Receiver::start(200, None);
+    let server = Receiver::start(200, None);
     let site = site(&server.url);
     let otel = format!("EXPORTER_OTLP_ENDPOINT={} TRACES_SAMPLER=parentbased_always_off", collector.url);
     let mut node = start(&site, "a", "run app.wasm --log-format json", &otel);
@@ -176,7 +180,8 @@ fn an_unsampled_request_has_a_trace_id_but_no_spans_and_shutdown_exports_the_res
 
 #[test]
 fn tracing_is_off_by_default_and_after_an_unsupported_setting() {
-    let (collector, server) = (Receiver::start(200, None), Receiver::start(200, None));
+    let collector = Receiver::start(200, None);
+    let server = Receiver::start(200, None);
     let site = site(&server.url);
     let grpc = format!("EXPORTER_OTLP_ENDPOINT={} EXPORTER_OTLP_PROTOCOL=grpc", collector.url);
     for (otel, warns) in [("", false), (&*grpc, true)] {
@@ -195,7 +200,8 @@ fn tracing_is_off_by_default_and_after_an_unsupported_setting() {
 
 #[test]
 fn a_failing_collector_is_reported_once_and_holds_up_nothing() {
-    let (refusing, silent) = (Receiver::start(401, None), TcpListener::bind("127.0.0.1:0").unwrap());
+    let refusing = Receiver::start(401, None);
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let site = site(&refusing.url);
     // A node that waited for the silent collector would wait for an hour.
     let silent =

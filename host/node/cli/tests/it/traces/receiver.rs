@@ -25,13 +25,16 @@ impl Receiver {
     }
 
     pub fn with_body(status: u16, body: &'static str, tls: Option<ServerConfig>) -> Receiver {
-        let (listener, requests) = (TcpListener::bind("127.0.0.1:0").unwrap(), Requests::default());
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let requests = Requests::default();
         let url =
             format!("http{}://{}", if tls.is_some() { "s" } else { "" }, listener.local_addr().unwrap());
-        let (received, tls) = (requests.clone(), tls.map(Arc::new));
+        let received = requests.clone();
+        let tls = tls.map(Arc::new);
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
-                let (received, tls) = (received.clone(), tls.clone());
+                let received = received.clone();
+                let tls = tls.clone();
                 thread::spawn(move || match tls {
                     Some(tls) => serve(
                         StreamOwned::new(ServerConnection::new(tls).unwrap(), stream),
@@ -55,7 +58,8 @@ impl Receiver {
 
     /// The spans so far. Concatenated protobuf messages are one valid message.
     pub fn spans(&self) -> Vec<Span> {
-        let (bodies, mut spans) = (self.bodies(), Vec::new());
+        let bodies = self.bodies();
+        let mut spans = Vec::new();
         for group in fields(&bodies, 1) {
             let resource = attributes(field(group, 1), 1);
             for span in fields(group, 2).into_iter().flat_map(|scope| fields(scope, 2)) {
@@ -84,7 +88,8 @@ impl Receiver {
 }
 
 fn serve(stream: impl Read + Write, (status, reply): (u16, &str), requests: &Requests) -> io::Result<()> {
-    let (mut stream, mut head) = (BufReader::new(stream), String::new());
+    let mut stream = BufReader::new(stream);
+    let mut head = String::new();
     while stream.read_line(&mut head)? > "\r\n".len() {}
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
     let mut body = vec![0; length.unwrap_or(0)];

@@ -55,8 +55,10 @@ async fn run(replica: &Replica, inspector: Option<Arc<Inspector>>) {
     while !has_rows(replica).await {
         sleep(TICK).await;
     }
-    let (mut applied, mut cleaner) = (replica.applied(), Cleaner::new(replica.node(), &FAMILIES));
-    let (mut next, mut has_failed) = (Instant::now(), false);
+    let mut applied = replica.applied();
+    let mut cleaner = Cleaner::new(replica.node(), &FAMILIES);
+    let mut next = Instant::now();
+    let mut has_failed = false;
     while !replica.is_closed() {
         tokio::select! {
             biased;

@@ -29,7 +29,8 @@ impl LocalStart {
         let mut state = self.state.lock();
         if state.refreshed.is_none_or(|at| at.elapsed() >= MAX_AGE) {
             state.refreshed = Some(Instant::now());
-            let (this, replica) = (self.clone(), replica.clone());
+            let this = self.clone();
+            let replica = replica.clone();
             // If no thread can be started, the old result stays until the next attempt.
             let _ = std::thread::Builder::new()
                 .name("numax-history".to_owned())
@@ -40,7 +41,8 @@ impl LocalStart {
 
     pub(super) async fn refresh(self: &Arc<Self>, replica: &Replica) {
         self.state.lock().refreshed = Some(Instant::now());
-        let (this, replica) = (self.clone(), replica.clone());
+        let this = self.clone();
+        let replica = replica.clone();
         let _ = numax_tasks::spawn_blocking(move || this.read(&replica)).await;
     }
 

@@ -98,10 +98,13 @@ impl Archiver {
 
     /// Starts the worker if `history` is set and the datastore is open.
     fn running(&self) -> Option<&Running> {
-        let (settings, replica) = (self.settings.as_ref()?, &self.datastore.opened()?.replica);
+        let settings = self.settings.as_ref()?;
+        let replica = &self.datastore.opened()?.replica;
         Some(self.running.get_or_init(|| {
-            let (began, config, node, cluster) =
-                (Instant::now(), settings.config.clone(), replica.node(), self.cluster.clone());
+            let began = Instant::now();
+            let config = settings.config.clone();
+            let node = replica.node();
+            let cluster = self.cluster.clone();
             let options = WriterOptions {
                 schedule: Schedule::new(settings.period),
                 cluster: cluster_of(&config),
@@ -113,8 +116,8 @@ impl Archiver {
                 uptime: Arc::new(move || began.elapsed()),
             };
             let writer = Writer::new(replica.clone(), &settings.location, options);
-            let (worker, (alive, ended)) =
-                (Worker::new(writer, replica.clone(), settings.period), watch::channel(()));
+            let worker = Worker::new(writer, replica.clone(), settings.period);
+            let (alive, ended) = watch::channel(());
             let on_thread = worker.clone();
             // Not a blocking task: the runtime would wait for a bucket that does not respond before the process could exit.
             let started = std::thread::Builder::new().name("numax-archive".to_owned()).spawn(move || {

@@ -109,7 +109,8 @@ impl Worker {
             if let Err(error) = named.spawn_scoped(scope, || self.maintain()) {
                 self.fail(&error);
             }
-            let (durable, mut last) = (self.replica.durable(), Instant::now());
+            let durable = self.replica.durable();
+            let mut last = Instant::now();
             let began = last;
             while self.pause(TICK.min(self.interval)) {
                 let is_due = match position {

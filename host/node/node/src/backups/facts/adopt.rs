@@ -80,7 +80,8 @@ impl RestoreTarget {
         if let (Some(credentials), Some(cluster)) = (&self.credentials, cluster) {
             return Some(cluster_id(credentials, self.name_with(facts)) == cluster);
         }
-        let (ours, theirs) = (self.name.as_ref()?.to_string(), facts.name.as_ref());
+        let ours = self.name.as_ref()?.to_string();
+        let theirs = facts.name.as_ref();
         // A backup without a name may be from a program that did not record it.
         theirs.map(|theirs| ours == *theirs)
     }
@@ -109,7 +110,8 @@ impl Adoption {
     /// # Errors
     /// A file cannot be written, or the datastore has another name.
     pub fn store(&self, node: NodeId, writes: &VersionVector, intent: Intent) -> Result<(), SnapshotError> {
-        let (datastore, facts) = (&self.datastore, &self.facts);
+        let datastore = &self.datastore;
+        let facts = &self.facts;
         let failed =
             |detail: String| SnapshotError::Io { what: "restoring the cluster's facts".to_owned(), detail };
         self.name.iter().try_for_each(|name| name.keep_in(datastore)).map_err(|it| failed(it.to_string()))?;

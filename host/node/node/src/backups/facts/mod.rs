@@ -14,8 +14,10 @@ use crate::identity::restored::Restored;
 
 /// What the datastore of `node` knows about its cluster, whether it is running or stopped.
 pub(crate) fn gather(config: &NodeConfig, node: NodeId) -> Result<Facts, String> {
-    let (datastore, credentials) = (&config.datastore.value, operator_credentials(config));
-    let (restored, name) = (Restored::read(datastore)?, cluster_name(config));
+    let datastore = &config.datastore.value;
+    let credentials = operator_credentials(config);
+    let restored = Restored::read(datastore)?;
+    let name = cluster_name(config);
     let known = KnownNodes::load(datastore);
     let voters = [
         config.voters.value.clone(),

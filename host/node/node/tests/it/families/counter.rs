@@ -7,8 +7,8 @@ use super::{Pair, one};
 #[tokio::test(flavor = "multi_thread")]
 async fn increments_of_both_sides_of_a_cut_add_up() {
     let pair = Pair::start().await;
-    let (inc, value) =
-        (|by: u64| one(json!(["counters.increment", "c", by])), one(json!(["counters.get", "c"])));
+    let inc = |by: u64| one(json!(["counters.increment", "c", by]));
+    let value = one(json!(["counters.get", "c"]));
     pair.a.tell(inc(5)).await;
     pair.agree(value.clone(), json!([5])).await;
     pair.cut();

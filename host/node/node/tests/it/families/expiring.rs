@@ -9,10 +9,8 @@ use super::{Pair, Site, later};
 
 /// The bytes of the rows under keys with this prefix.
 async fn stored(site: &Site, prefix: &str) -> u64 {
-    let (reader, keys) = (
-        site.node.replica.reader(),
-        Keys { kind: Some(Kind::EXPIRING), start: prefix.to_owned(), below: true },
-    );
+    let reader = site.node.replica.reader();
+    let keys = Keys { kind: Some(Kind::EXPIRING), start: prefix.to_owned(), below: true };
     tokio::task::spawn_blocking(move || reader.stored(&[keys], u64::MAX).unwrap()).await.unwrap()
 }
 

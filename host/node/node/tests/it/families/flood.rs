@@ -11,7 +11,8 @@ async fn a_writer_does_not_stay_megabytes_ahead_of_a_peer_behind_a_slow_wire() {
     set("first").await;
     pair.agree(one(json!(["registers.get", "r"])), json!(["first"])).await;
     pair.wire.slow(true);
-    let (origin, value) = (pair.a.node.replica.origin().unwrap(), "x".repeat(50_000));
+    let origin = pair.a.node.replica.origin().unwrap();
+    let value = "x".repeat(50_000);
     for written in 1.. {
         set(&value).await;
         let [here, there] = [&pair.a, &pair.b].map(|site| site.node.replica.vector().get(&origin));

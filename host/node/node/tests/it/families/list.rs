@@ -12,7 +12,8 @@ async fn runs_of_both_sides_stay_whole_behind_an_element_that_one_of_them_remove
         .a
         .tell(json!([["lists.insert", "l", "last", "head"], ["lists.insert", "l", "last", "tail"]]))
         .await;
-    let (head, tail) = (made[0].clone(), made[1].clone());
+    let head = made[0].clone();
+    let tail = made[1].clone();
     pair.agree(entries.clone(), json!([{"entries": [[head, "head"], [tail, "tail"]]}])).await;
     pair.cut();
     for (site, name) in [(&pair.a, "a"), (&pair.b, "b")] {
@@ -32,7 +33,8 @@ async fn runs_of_both_sides_stay_whole_behind_an_element_that_one_of_them_remove
     pair.heal();
     pair.agree(one(json!(["lists.size", "l"])), json!([12])).await;
     let all = values(&alike(&pair, entries).await[0]);
-    let (a, b) = (["a0", "a1", "a2", "a3", "a4"].concat(), ["b0", "b1", "b2", "b3", "b4"].concat());
+    let a = ["a0", "a1", "a2", "a3", "a4"].concat();
+    let b = ["b0", "b1", "b2", "b3", "b4"].concat();
     let text = all.concat();
     assert!([format!("{a}{b}tailend"), format!("{b}{a}tailend")].contains(&text), "{text}");
     // The removed element is none any more, on both sides.

@@ -7,8 +7,8 @@ use super::{Pair, alike, later, one};
 #[tokio::test(flavor = "multi_thread")]
 async fn of_two_sides_writes_one_stands_and_a_later_one_wins_over_it() {
     let pair = Pair::start().await;
-    let (set, get) =
-        (|value: &str| one(json!(["registers.set", "r", value])), one(json!(["registers.get", "r"])));
+    let set = |value: &str| one(json!(["registers.set", "r", value]));
+    let get = one(json!(["registers.get", "r"]));
     pair.a.tell(set("first")).await;
     pair.agree(get.clone(), json!(["first"])).await;
     pair.cut();

@@ -51,8 +51,10 @@ impl Drop for Wire {
 }
 
 async fn carry(near: UdpSocket, far: UdpSocket, cut: Arc<AtomicBool>, slow: Arc<AtomicBool>) {
-    let (mut there, mut back) = (vec![0; 1 << 16], vec![0; 1 << 16]);
-    let (mut dialer, mut is_free) = (None, Instant::now());
+    let mut there = vec![0; 1 << 16];
+    let mut back = vec![0; 1 << 16];
+    let mut dialer = None;
+    let mut is_free = Instant::now();
     loop {
         // A send that fails is a datagram that is lost.
         tokio::select! {

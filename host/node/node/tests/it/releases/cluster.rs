@@ -9,7 +9,9 @@ use super::site::{App, Site, sign};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_that_return_or_join_follow_a_release_a_rollback_and_a_removal() {
-    let (site, one, two) = (Site::new(), App::new("one"), App::new("two"));
+    let site = Site::new();
+    let one = App::new("one");
+    let two = App::new("two");
     let a = site.start("a", &[]).await;
     let b = site.start("b", &[&a]).await;
     b.modules
@@ -25,7 +27,8 @@ async fn nodes_that_return_or_join_follow_a_release_a_rollback_and_a_removal() {
 
     assert_eq!(a.missing(&two).await, [two.content.files["version.txt"]]);
     let second = site.deploy(&a, &two).await;
-    let (b, empty) = (site.start("b", &[&a]).await, site.start("empty", &[&a]).await);
+    let b = site.start("b", &[&a]).await;
+    let empty = site.start("empty", &[&a]).await;
     // An empty node is never ready without the module.
     empty.until("ready", async |node| node.state() == NodeState::Ready).await;
     assert_eq!(empty.label().await, "two");
@@ -59,8 +62,10 @@ async fn nodes_that_return_or_join_follow_a_release_a_rollback_and_a_removal() {
 #[tokio::test(flavor = "multi_thread")]
 async fn two_releases_of_a_partition_end_with_one_winner_and_a_named_loser() {
     let site = Site::new();
-    let (a, b) = (site.start("a", &[]).await, site.start("b", &[]).await);
-    let (left, right) = (site.deploy(&a, &App::new("left")).await, site.deploy(&b, &App::new("right")).await);
+    let a = site.start("a", &[]).await;
+    let b = site.start("b", &[]).await;
+    let left = site.deploy(&a, &App::new("left")).await;
+    let right = site.deploy(&b, &App::new("right")).await;
     assert!(left.rank() < right.rank() && left.statement().number == right.statement().number);
     a.modules.add_peer(b.running.address()).await.unwrap();
     for node in [&a, &b] {
@@ -80,7 +85,8 @@ async fn two_releases_of_a_partition_end_with_one_winner_and_a_named_loser() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_that_one_side_of_a_partition_prunes_is_restored_for_the_other_sides_release() {
-    let (site, old) = (Site::new(), App::new("old"));
+    let site = Site::new();
+    let old = App::new("old");
     let a = site.start("a", &[]).await;
     let first = site.deploy(&a, &old).await;
     let b = site.start("b", &[&a]).await;
@@ -105,11 +111,13 @@ async fn a_file_that_one_side_of_a_partition_prunes_is_restored_for_the_other_si
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_runs_the_release_in_a_restored_snapshot() {
-    let (site, app) = (Site::new(), App::new("saved"));
+    let site = Site::new();
+    let app = App::new("saved");
     let a = site.start("a", &[]).await;
     let record = site.deploy(&a, &app).await;
     a.running.node.snapshot().await.unwrap();
-    let (place, datastore) = (a.running.config.snapshot_location(), site.world.path("b"));
+    let place = a.running.config.snapshot_location();
+    let datastore = site.world.path("b");
     a.stop().await;
     let restore = move || {
         let repository =

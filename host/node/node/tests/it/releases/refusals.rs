@@ -23,7 +23,9 @@ async fn edit_rows(node: &Member, edit: impl FnOnce(&mut Draft) -> Result<(), Dr
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_canary_publishes_nothing_that_it_refuses() {
-    let (site, good, new) = (Site::new(), App::new("good"), App::new("new"));
+    let site = Site::new();
+    let good = App::new("good");
+    let new = App::new("new");
     let a = site.start("a", &[]).await;
     let signed = async |app: &App| sign(&site.key, a.next(app.action()).await);
     let refused = async |record: &Record, app: &App, checks: &[&str], reason: &str| {
@@ -61,7 +63,8 @@ async fn a_canary_publishes_nothing_that_it_refuses() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_can_neither_forge_a_release_nor_bring_an_old_one_back() {
-    let (site, evil) = (Site::new(), App::new("evil"));
+    let site = Site::new();
+    let evil = App::new("evil");
     let a = site.start("a", &[]).await;
     let own_key = NodeKey::load_or_create(&site.world.path("a")).unwrap();
     let forged = sign(&own_key, Statement { number: 99, ..a.next(evil.action()).await });
@@ -92,7 +95,8 @@ async fn a_member_can_neither_forge_a_release_nor_bring_an_old_one_back() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn junk_neither_makes_a_serving_node_unready_nor_uses_up_the_numbers() {
-    let (site, evil) = (Site::new(), App::new("evil"));
+    let site = Site::new();
+    let evil = App::new("evil");
     let a = site.start("a", &[]).await;
     site.deploy(&a, &App::new("one")).await;
     let own_key = NodeKey::load_or_create(&site.world.path("a")).unwrap();
@@ -110,7 +114,8 @@ async fn junk_neither_makes_a_serving_node_unready_nor_uses_up_the_numbers() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_keeps_its_old_version_until_the_files_and_variables_of_a_release_are_there() {
-    let (site, new) = (Site::new(), App::of("web", "new", &["TOKEN"]));
+    let site = Site::new();
+    let new = App::of("web", "new", &["TOKEN"]);
     let a = site.start("a", &[]).await;
     site.deploy(&a, &App::new("old")).await;
     let key = Files::of(&a.running.replica, "app").key(new.content.files["version.txt"]).unwrap();
@@ -153,7 +158,8 @@ async fn a_node_keeps_its_old_version_until_the_files_and_variables_of_a_release
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_cannot_write_the_version_tries_again() {
-    let (site, new) = (Site::new(), App::new("new"));
+    let site = Site::new();
+    let new = App::new("new");
     let a = site.start("a", &[]).await;
     site.deploy(&a, &App::new("old")).await;
     let record = sign(&site.key, a.next(new.action()).await);
@@ -169,7 +175,8 @@ async fn a_node_that_cannot_write_the_version_tries_again() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_configured_module_of_the_same_name_stays_and_the_node_says_so() {
-    let (site, app) = (Site::new(), App::new("released"));
+    let site = Site::new();
+    let app = App::new("released");
     let policy = site.world.path("policy.toml");
     std::fs::write(&policy, POLICY.replace("files = \"public\"", "")).unwrap();
     let file = ModuleConfig::file(built().join("examples/web.wasm"));

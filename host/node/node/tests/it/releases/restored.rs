@@ -39,7 +39,8 @@ async fn a_restore_names_the_release_that_will_run_and_what_it_needs() {
         config
     };
     ca::issue(&site.world.path("ca"), &site.world.path("b"), &IssueOptions::default(), None).unwrap();
-    let (key, other_key) = (site.key.id(), numax_crdt::NodeId([1; 32]));
+    let key = site.key.id();
+    let other_key = numax_crdt::NodeId([1; 32]);
     for (name, keys, state, runs, needs_key, words) in [
         ("a", vec![], "kept", Some(2), false, "numax rollback app --to 1"),
         ("a", vec![other_key], "kept", Some(2), true, "had accepted release 2"),

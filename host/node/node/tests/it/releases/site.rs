@@ -93,10 +93,12 @@ impl Site {
         peers: &[&Member],
         configured: Option<ModuleConfig>,
     ) -> Member {
-        let (datastore, secrets) = (self.world.path(name), self.world.path(&format!("{name}-secrets")));
+        let datastore = self.world.path(name);
+        let secrets = self.world.path(&format!("{name}-secrets"));
         std::fs::create_dir_all(&secrets).unwrap();
         ca::issue(&self.world.path("ca"), &datastore, &IssueOptions::default(), None).unwrap();
-        let (key, secrets) = (self.key.id().to_string(), secrets.display().to_string());
+        let key = self.key.id().to_string();
+        let secrets = secrets.display().to_string();
         let flags = [("--http", "127.0.0.1:0"), ("--trusted-keys", &key), ("--secrets-dir", &secrets)];
         let peers = Vec::from_iter(peers.iter().map(|peer| &peer.running));
         let running = Running::start(&datastore, &peers, &flags).await.unwrap();

@@ -6,7 +6,8 @@ use super::site::{App, Site};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replaced_values_leave_the_disk() {
-    let (site, app) = (Site::new(), App::of("web", "one", &["TOKEN"]));
+    let site = Site::new();
+    let app = App::of("web", "one", &["TOKEN"]);
     let a = site.start("a", &[]).await;
     let stored = || {
         let versions = std::fs::read_dir(site.world.path("a/uploaded-modules/app")).unwrap();

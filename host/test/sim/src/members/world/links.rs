@@ -44,7 +44,9 @@ impl Links {
 impl World {
     /// When a packet gets through that is sent from now on again and again, and how often it is sent.
     fn gets_through(&mut self, from: usize, to: usize, again: u64, ends: u64) -> Option<(u64, u64)> {
-        let (mut waited, mut again, mut times) = (0, again, 1);
+        let mut waited = 0;
+        let mut again = again;
+        let mut times = 1;
         while self.lines.loses(from, to, self.now + waited, &mut self.rng) {
             waited += again;
             again *= 2;

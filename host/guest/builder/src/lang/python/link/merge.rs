@@ -94,7 +94,9 @@ impl<'a> Merged<'a> {
     }
 
     fn assign_indices(&mut self, graph: &Graph<'a>) -> Result<()> {
-        let (mut imports, mut functions, mut globals) = (0_u32.., self.imports.len() as u32.., 0_usize..);
+        let mut imports = 0_u32..;
+        let mut functions = self.imports.len() as u32..;
+        let mut globals = 0_usize..;
         let mut first_type = 0;
         for (&instance, library) in &self.libraries {
             let mut own = Indices { first_type, ..Indices::default() };
@@ -119,7 +121,8 @@ impl<'a> Merged<'a> {
     /// The index and the type of the first exported function with this name.
     fn function(&self, name: &'a str) -> Result<(u32, u32)> {
         let (instance, export) = self.definition(self.find(name)?).ok_or_else(|| unknown(name))?;
-        let (library, indices) = (&self.libraries[&instance], &self.indices[&instance]);
+        let library = &self.libraries[&instance];
+        let indices = &self.indices[&instance];
         let imported = indices.functions.len() - library.functions.len();
         let own = (export.index as usize).checked_sub(imported).ok_or_else(|| unknown(name))?;
         Ok((indices.functions[export.index as usize], indices.first_type + library.functions[own]))
@@ -139,7 +142,8 @@ impl<'a> Merged<'a> {
     }
 
     fn free_passed_bytes(&mut self) -> Result<()> {
-        let (pop_list, deallocate) = (self.function(leak::POP_LIST)?.0, self.function(leak::DEALLOCATE)?.0);
+        let pop_list = self.function(leak::POP_LIST)?.0;
+        let deallocate = self.function(leak::DEALLOCATE)?.0;
         self.replace(leak::POP_LIST, leak::wrapper(pop_list, deallocate))
     }
 
@@ -177,12 +181,16 @@ impl<'a> Merged<'a> {
 
     /// The module, with these exports.
     pub(super) fn encode(&self, exported: &[(String, Item<'a>)]) -> Result<Module> {
-        let (mut types, mut imports, mut functions) =
-            (TypeSection::new(), ImportSection::new(), FunctionSection::new());
-        let (mut tables, mut memories, mut globals) =
-            (TableSection::new(), MemorySection::new(), GlobalSection::new());
-        let (mut exports, mut elements) = (ExportSection::new(), ElementSection::new());
-        let (mut code, mut data) = (CodeSection::new(), DataSection::new());
+        let mut types = TypeSection::new();
+        let mut imports = ImportSection::new();
+        let mut functions = FunctionSection::new();
+        let mut tables = TableSection::new();
+        let mut memories = MemorySection::new();
+        let mut globals = GlobalSection::new();
+        let mut exports = ExportSection::new();
+        let mut elements = ElementSection::new();
+        let mut code = CodeSection::new();
+        let mut data = DataSection::new();
         for (index, (_, ty)) in self.imports.iter().enumerate() {
             imports.import(IMPORTS, &index.to_string(), EntityType::Function(*ty));
         }

@@ -40,7 +40,8 @@ fn unknown(what: &str) -> Error<String> {
 pub(super) fn link<'a>(component: &'a [u8], kept: &[&'a str]) -> Result<Vec<u8>> {
     let sections = sections(component).map_err(|error| unknown(&error.to_string()))?;
     let graph = Graph::read(&sections)?;
-    let (mut libraries, mut others) = (BTreeMap::new(), BTreeMap::new());
+    let mut libraries = BTreeMap::new();
+    let mut others = BTreeMap::new();
     for (index, instance) in (0..).zip(&graph.instances) {
         if let Instance::Instantiate { module_index, .. } = instance {
             let library = Library::read(graph.modules[*module_index as usize])?;

@@ -141,7 +141,8 @@ fn handle(request: Request) -> Result {
         ["GET", "live", "if", read] => return follow_if(read),
         ["GET", "live", "session"] => return follow_in_session(&request),
         [_, "query", how] => {
-            let (statement, value) = (request.query::<String>("q")?, request.query::<String>("p")?);
+            let statement = request.query::<String>("q")?;
+            let value = request.query::<String>("p")?;
             return respond_to(sql::rows(statement.unwrap_or_default(), (value,)).err(), how);
         }
         ["GET", "flood", how] => {

@@ -81,8 +81,11 @@ fn main() -> ExitCode {
 
 /// Turns over all families that depend on what they read; the same batches whatever is in memory.
 fn many() -> Result {
-    let (map, set, register) = (Map("map"), Set("set"), Register("register"));
-    let (counter, pn) = (Counter("counter"), PnCounter("pn"));
+    let map = Map("map");
+    let set = Set("set");
+    let register = Register("register");
+    let counter = Counter("counter");
+    let pn = PnCounter("pn");
     for round in 0..20_u64 {
         counter.increment(round)?;
         if round % 3 == 0 {
@@ -114,8 +117,12 @@ fn many() -> Result {
 
 /// Writes down everything that a machine has to say, in every family.
 fn world() -> Result {
-    let (map, set, list) = (Map("map"), Set("set"), List("list"));
-    let (counter, pn, register) = (Counter("counter"), PnCounter("pn"), Register("register"));
+    let map = Map("map");
+    let set = Set("set");
+    let list = List("list");
+    let counter = Counter("counter");
+    let pn = PnCounter("pn");
+    let register = Register("register");
     let text = Doc("text").text();
     let began = std::time::Instant::now();
     for round in 0..30_u64 {
@@ -146,7 +153,8 @@ fn world() -> Result {
 fn wait() -> Result {
     use wasip2::clocks::monotonic_clock::{now, subscribe_duration, subscribe_instant};
     let began = now();
-    let (late, soon) = (subscribe_duration(3_600_000_000_000), subscribe_instant(began + 60_000_000_000));
+    let late = subscribe_duration(3_600_000_000_000);
+    let soon = subscribe_instant(began + 60_000_000_000);
     let ready = wasip2::io::poll::poll(&[&late, &soon]);
     let minute = now() - began;
     while now() < began + 60_500_000_000 {}

@@ -14,7 +14,8 @@ impl wasip2::exports::http::incoming_handler::Guest for Server {
     fn handle(request: IncomingRequest, out: ResponseOutparam) {
         let target = request.path_with_query().unwrap_or_default();
         let (path, query) = target.split_once('?').unwrap_or((&target, ""));
-        let (grpc, status) = (("content-type", "application/grpc"), ("grpc-status", "5"));
+        let grpc = ("content-type", "application/grpc");
+        let status = ("grpc-status", "5");
         match path {
             "/status-in-head" => respond(out, &[grpc, status], b"", None),
             "/status-in-head-empty-trailers" => respond(out, &[grpc, status], b"", Some(&[])),

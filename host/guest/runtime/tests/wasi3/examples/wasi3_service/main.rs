@@ -27,7 +27,8 @@ impl wasip3::exports::http::handler::Guest for Service {
         let (path, query) = target.split_once('?').unwrap_or((&target, ""));
         Ok(match path {
             "/about" => {
-                let (scheme, authority) = (request.get_scheme(), request.get_authority());
+                let scheme = request.get_scheme();
+                let authority = request.get_authority();
                 text(200, &format!("{:?} {scheme:?} {authority:?} {query}", request.get_method()))
             }
             "/status-in-head" => streaming(200, &[GRPC, STATUS], async |body| body.finish(None).await),

@@ -38,8 +38,8 @@ impl Received {
 impl Receiver {
     fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let (address, state) =
-            (listener.local_addr().unwrap().to_string(), Arc::<Mutex<Received>>::default());
+        let address = listener.local_addr().unwrap().to_string();
+        let state = Arc::<Mutex<Received>>::default();
         let shared = state.clone();
         std::thread::spawn(move || {
             for stream in listener.incoming().map_while(Result::ok) {
