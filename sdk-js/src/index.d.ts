@@ -277,7 +277,7 @@ export const sql: Sql;
 export interface Expiring {
   readonly family: 'expiring';
   readonly key: string;
-  /** The value; undefined if there is none, or if it has expired on this node's clock. */
+  /** The value; undefined if there is none, or if it has expired. */
   get(): Value | undefined;
   /** Writes a value that expires after `ttl`. Of concurrent writes the later one wins, with its deadline. */
   set(value: Data, options: { ttl: number }): void;

@@ -16,7 +16,7 @@ fn site() -> Option<Site> {
         return None;
     }
     let site = Site::new();
-    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../xtask/src/chaos/clock.c");
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../xtask/src/soak/clock.c");
     let arguments = ["-shared", "-fPIC", "-o", "clock.so", source];
     assert!(Command::new("cc").args(arguments).current_dir(site.path()).status().unwrap().success());
     site.write("app.wasm", guest("examples/families"));
