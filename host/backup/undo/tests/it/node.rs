@@ -1,40 +1,29 @@
 //! Replicas that share a clock, and a host that records what an undo reports.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, LazyLock};
-
 use numax_api_types::{UndoEntry, UndoOutcome};
-use numax_crdt::{Batch, Key, NodeId};
-use numax_replica::{Draft, DraftError, Given, Replica, ReplicaConfig, at_rest::StateView};
+use numax_crdt::Batch;
+use numax_fixture::Clock;
+use numax_replica::{Draft, DraftError, Replica, at_rest::StateView};
 use numax_undo::{Claim, Host, Options, Prefixes, Undo, UndoError};
-use tokio::runtime::{Builder, Runtime};
 
-pub static RUNTIME: LazyLock<Runtime> =
-    LazyLock::new(|| Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap());
+pub use numax_fixture::{RUNTIME, key};
 
 /// The start of the clock. It is a multiple of an hour.
 const START: u64 = 1_800_000_000_000;
 pub const HOUR: u64 = 3_600_000;
 
-pub fn key(name: &str) -> Key {
-    Key::new(name.to_owned()).unwrap()
-}
-
 pub struct Node {
     pub replica: Replica,
-    clock: Arc<AtomicU64>,
+    clock: Clock,
     _dir: tempfile::TempDir,
 }
 
 /// Nodes that exchange batches only when a test says so.
 pub fn nodes<const N: usize>() -> [Node; N] {
-    let clock = Arc::new(AtomicU64::new(START));
+    let clock = Clock::new(START);
     std::array::from_fn(|index| {
-        let dir = tempfile::tempdir().unwrap();
-        let id = NodeId([index as u8 + 1; 32]);
-        let read = clock.clone();
-        let given = Some(Given { now_ms: Arc::new(move || read.load(Relaxed)) });
-        let replica = Replica::open(ReplicaConfig { given, ..ReplicaConfig::new(dir.path(), id) }).unwrap();
+        let (replica, dir) =
+            numax_fixture::open(index as u8 + 1, |config| config.given = Some(clock.given()));
         Node { replica, clock: clock.clone(), _dir: dir }
     })
 }
@@ -52,17 +41,13 @@ pub struct Period(pub StateView, pub StateView);
 
 impl Node {
     pub fn wait(&self, ms: u64) {
-        self.clock.fetch_add(ms, Relaxed);
+        self.clock.advance(ms);
     }
 
     /// Runs and commits one turn, a moment after the last one.
     pub fn turn<T>(&self, calls: impl FnOnce(&mut Draft) -> Result<T, DraftError>) -> T {
         self.wait(10);
-        let mut draft = Draft::new(self.replica.reader(), 1);
-        draft.load_inline(true);
-        let result = calls(&mut draft).unwrap();
-        RUNTIME.block_on(self.replica.commit(draft.take())).unwrap();
-        result
+        numax_fixture::commit(&self.replica, |draft| calls(draft).unwrap())
     }
 
     pub fn set(&self, name: &str, value: &'static str) {
@@ -92,16 +77,7 @@ impl Node {
     pub fn batches_after(&self, known: &numax_crdt::VersionVector) -> Vec<bytes::Bytes> {
         // A view makes every commit available to peers.
         self.view();
-        let mut batches = Vec::new();
-        let mut cursor = None;
-        loop {
-            let page = self.replica.batches_after(known, cursor, 16 << 20).unwrap();
-            batches.extend(page.batches);
-            cursor = page.next;
-            if cursor.is_none() {
-                return batches;
-            }
-        }
+        numax_fixture::batches_after(&self.replica, known)
     }
 
     /// Undoes a period under the prefix `a`, and returns what was reported.

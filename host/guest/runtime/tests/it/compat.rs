@@ -1,13 +1,13 @@
 //! The interfaces of other hosts, through a guest whose bindings are generated from `wit/compat/`.
 
-use crate::node::{Node, engine, engine_with, key, policy, soon};
+use crate::node::{Node, engine, engine_with, key, policy};
 use crate::{built, handlers, logs};
+use numax_harness::nonblocking::until;
 use numax_runtime::import_table::COMPAT;
 use numax_runtime::{Module, ModuleOptions, Runtime};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
-use std::time::Duration;
 use tokio::task::JoinSet;
 use wit_bindgen_core::wit_parser::{PackageId, Resolve};
 use wit_bindgen_core::{Files, WorldGenerator};
@@ -79,15 +79,6 @@ pub async fn send(from: &mut Node, to: &Node) {
             }
         }
     }
-}
-
-async fn until(what: &str, holds: impl Fn() -> bool) {
-    soon(what, async {
-        while !holds() {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    })
-    .await;
 }
 
 #[tokio::test]

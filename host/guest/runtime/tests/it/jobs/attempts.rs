@@ -5,6 +5,7 @@ use crate::failures::fail_commits;
 use crate::wasi3::with_wasi_03;
 use numax_jobs::State;
 use numax_store::FaultPlan;
+use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 

@@ -11,10 +11,10 @@ use crate::logs;
 use crate::node::{Node, OPEN, engine, load, soon};
 use crate::server::{Server, serve};
 use numax_crdt::{Kind, Range};
+use numax_harness::nonblocking::until;
 use numax_jobs::{Attempt, JobId, JobName, NewJob, Outcome, QueueName, Stored};
 use numax_runtime::{JobRunner, Module, Runtime};
 use std::sync::Arc;
-use std::time::Duration;
 
 const GRANTS: &str = "locks = true\n";
 const SECTIONS: &str = "[tables.notes]\nmaps = 'note:*'\ncolumns = { title = 'text' }\n\
@@ -121,12 +121,7 @@ fn reason(outcome: Outcome) -> String {
 
 /// Waits until a module has logged a text so many times.
 async fn logged(module: &str, text: &str, times: usize) {
-    soon(text, async {
-        while logs::of(module).iter().filter(|line| line.contains(text)).count() < times {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    })
-    .await;
+    until(text, || logs::of(module).iter().filter(|line| line.contains(text)).count() >= times).await;
 }
 
 async fn increment(node: &Node, counter: &str) {
