@@ -125,6 +125,31 @@ async fn atomic_calls_are_commit_points() {
 }
 
 #[tokio::test]
+async fn atomic_calls_take_a_cluster_lock_that_all_modules_share() {
+    let (node, cluster) = Node::clustered();
+    for (module, step) in [("compat-adds", "add n 1"), ("compat-swaps", "swap-ticket")] {
+        assert!(succeeds(&node, load(module, POLICY, step)).await);
+        assert_eq!(cluster.take(), ["share default/n", "finish+batch default/n"]);
+    }
+    assert_eq!(cluster.get(|state| state.keys.clone()), ["__nx/locks/wasi:keyvalue/default/n"; 2]);
+
+    assert!(!succeeds(&node, load("compat-adds", POLICY, "set text a, add text 1")).await);
+    assert_eq!(cluster.take(), ["share default/text", "finish default/text"]);
+
+    cluster.set(|state| state.refused = Some("default/n"));
+    for step in ["add n 1", "swap-ticket"] {
+        assert!(!succeeds(&node, load("compat-adds", POLICY, step)).await);
+    }
+    run(&node, "is n 2").await;
+
+    cluster.set(|state| state.refused = None);
+    cluster.set(|state| state.fails_confirmations = true);
+    for step in ["add n 1", "swap-ticket"] {
+        assert!(!succeeds(&node, load("compat-adds", POLICY, step)).await, "{step} was not confirmed");
+    }
+}
+
+#[tokio::test]
 async fn increments_of_all_nodes_add_up() {
     let mut a = Node::new();
     let mut b = Node::elsewhere();
