@@ -93,7 +93,7 @@ impl Session {
         }
     }
 
-    /// Searches one queue, or all. Two modules have the same id for the same queue and key.
+    /// Searches one queue, or all. Jobs that 0.2.2 enqueued have the same id in two modules, for the same queue and key.
     fn find_job(&self, queue: Option<&str>, id: &str) -> Result<(&QueueFacts, JobDetail), Failure> {
         let queues = match queue {
             Some(name) => vec![self.find_queue(name)?],
