@@ -86,14 +86,19 @@ impl Instance {
             let instance = exports.component()?.instantiate_async(&mut *store).await?;
             // Its start functions may have ended without a look at the time.
             store.data_mut().session.preempt().await?;
-            let lifecycle = exports.lifecycle.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
-            let watcher = exports.watcher.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
-            let tick = exports.tick.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
-            let change = exports.change.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
-            let remote_op = exports.remote_op.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
-            let message = exports.message.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
-            let peer = exports.peer.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
-            wasmtime::Result::Ok((lifecycle, tick, change, remote_op, watcher, message, peer))
+            let mut load_handlers = || {
+                let lifecycle =
+                    exports.lifecycle.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
+                let watcher = exports.watcher.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
+                let tick = exports.tick.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
+                let change = exports.change.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
+                let remote_op =
+                    exports.remote_op.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
+                let message = exports.message.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
+                let peer = exports.peer.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
+                wasmtime::Result::Ok((lifecycle, tick, change, remote_op, watcher, message, peer))
+            };
+            load_handlers().map_err(wrong_handler_type)
         });
         let made = metered(&meter, make).await.map_err(|e| classify(e, module))?;
         let (lifecycle, tick, change, remote_op, watcher, message, peer) = made;
@@ -266,6 +271,14 @@ impl Instance {
         let done = handler!(self, |store| lifecycle.numax_runtime_lifecycle().call_shutdown(&mut *store))?;
         done.map_err(shortened).map_err(RunError::Shutdown)
     }
+}
+
+/// The types of the handlers are checked only on an instance.
+fn wrong_handler_type(error: wasmtime::Error) -> wasmtime::Error {
+    let version = env!("CARGO_PKG_VERSION");
+    let message =
+        format!("a handler has the wrong type ({error}); rebuild it with an SDK of numax {version}");
+    RunError::Trap(message).into()
 }
 
 /// An error for the operator, with room for a stack.

@@ -15,8 +15,9 @@ fn a_prerelease_component_must_be_rebuilt() {
     let at = folder.path();
     fs::write(at.join("empty.toml"), "version = 1\n").unwrap();
     // `ticker` imports nothing of numax, and differs only in the type of its handler.
-    for name in ["command", "ticker"] {
-        command(at, &format!("run {name}.wasm --policy empty.toml --data data")).expect(1, &["rebuild it"]);
+    for (name, code) in [("command", 1), ("ticker", 4)] {
+        command(at, &format!("run {name}.wasm --policy empty.toml --data data"))
+            .expect(code, &["rebuild it"]);
     }
 }
 
