@@ -35,7 +35,6 @@ let knownVariables;
 /** The environment, which is fixed for the life of an instance. */
 export const variables = () => (knownVariables ??= Object.fromEntries(environment.getEnvironment()));
 
-export { send } from './outgoing.js';
 export {
   blobs, changes, claims, cluster, counters, docs, expiring, info, jobs, lists, live, local, maps,
   messaging, passwords, pnCounters, registers, sets, sql, timers, turn, environment, stdin,

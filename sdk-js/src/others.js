@@ -1,6 +1,7 @@
 // What is no value.
 
 import * as host from '#host';
+import { send } from '#send';
 import { NumaxError, call } from './errors.js';
 import { FOLLOW, bytes, named, peer, string, u64 } from './values.js';
 
@@ -82,7 +83,7 @@ export async function fetch(url, init) {
   const request = new Request(url, init);
   // Every Request says 'follow' by default, so only an option asks for that.
   const asked = request.redirect !== 'follow' || (!(init instanceof Request) && init?.redirect === 'follow');
-  return call(host.send, asked ? request : new Request(request, { redirect: 'manual' }), Math.ceil(timeout));
+  return call(send, asked ? request : new Request(request, { redirect: 'manual' }), Math.ceil(timeout));
 }
 
 const settings = () => call(host.variables);

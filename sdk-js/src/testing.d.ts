@@ -1,6 +1,7 @@
 /**
- * Nodes in memory, for tests. They have the limits and errors of real ones, and their handlers have the grants of a policy. Values that a
- * test names itself, such as `counter('a')`, are those of the node that was made or called last.
+ * Nodes for unit tests. They run in the numax program, which must be on the PATH or named by the variable NUMAX. The module runs in the
+ * test's process, and its handlers have the grants of a policy. Values that a test names itself, such as `counter('a')`, are those of the
+ * node that was made or called last.
  */
 
 export interface Node {
@@ -86,5 +87,5 @@ export interface Options {
   queues?: Record<string, QueueSettings>;
 }
 
-/** An empty node that runs this module: `import * as app from './main.js'`. */
+/** An empty node that runs this module: `import * as app from './main.js'`. An invalid policy or option is a `TypeError`. */
 export function node(module: object, options?: Options): Node;

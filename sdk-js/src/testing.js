@@ -1,26 +1,27 @@
-// Nodes in memory, for tests.
+// Nodes for tests. They run in `numax test-host`, and the module runs in this process. The documentation is in testing.d.ts.
 
 import { AsyncResource } from 'node:async_hooks';
-import { existsSync } from 'node:fs';
+import { Buffer } from 'node:buffer';
 import { register } from 'node:module';
 import './crypto/parity.js';
-import { plain } from './errors.js';
 import './intl/parity.js';
-import { Memory, member } from './node.js';
+import { runAttempt } from './jobs.js';
 import * as change from './on/change.js';
 import * as message from './on/message.js';
 import * as peer from './on/peer.js';
 import * as tick from './on/tick.js';
-import { hideMissingApis } from './parity.js';
+import { asGuest, hideMissingApis } from './parity.js';
 import { installClock } from './testing/clock.js';
-import { Grants } from './testing/grants.js';
-import { JobRunner } from './testing/job-runner.js';
-import { checkedQueues } from './testing/queues.js';
-import { receive, serve } from './testing/request.js';
+import { NodeState } from './testing/node-state.js';
+import { checkedOptions } from './testing/options.js';
+import { exchange, receive } from './testing/request.js';
 import { Call, nextTask } from './testing/scheduler.js';
-import { checkedTables, readPolicy } from './testing/sql/declarations.js';
 import { logUncaughtErrors } from './testing/uncaught.js';
 import { interceptWaits } from './testing/waits.js';
+import { value } from './values.js';
+
+/** @import { Node, Options, StoredJob } from './testing.d.ts' */
+/** @import { Received } from './testing/request.js' */
 
 // `import page from './index.html'` as in a build, for `node --import @numax/sdk/test --test`.
 const html = `import { readFile } from 'node:fs/promises';
@@ -34,169 +35,219 @@ installClock();
 interceptWaits();
 logUncaughtErrors();
 
-/** Calls are made one after another, whatever a test does not wait for. Only interleaved requests are not. */
+/** @type {Record<string, (event: any) => unknown>} */
+const HANDLERS = {
+  changes: ({ changes }) => change.handler.onChange(changes),
+  message: message.handler.onMessage,
+  peer: peer.handler.onPeer,
+};
+
+/** Calls are made one after another, whatever a test does not wait for. Only interleaved requests are not. @type {Promise<unknown>} */
 let last = Promise.resolve();
 
+/** @type {<T>(f: () => Promise<T>) => Promise<T>} */
 function queued(f) {
   const done = last.then(AsyncResource.bind(f));
   last = done.catch(() => {});
   return done;
 }
 
-function checkedOptions({ env, maxBody = 16 << 20, interleave = false, policy, tables, queues, ...others }) {
-  const [unknown] = Object.keys(others);
-  if (unknown) throw new TypeError(`a test node has no option ${unknown}; its options are env, maxBody, interleave, policy, tables and queues`);
-  if (policy !== undefined && tables !== undefined) throw new TypeError('pass a test node either policy or tables, not both');
-  if (policy !== undefined && queues !== undefined) throw new TypeError('pass a test node either policy or queues, not both');
-  if (!Number.isSafeInteger(maxBody) || maxBody < 0) throw new TypeError(`maxBody must be a number of bytes, not ${maxBody}`);
-  const settings = env && Object.entries(env).filter(([, value]) => value !== undefined);
-  const file = policy ?? (tables === undefined && queues === undefined && existsSync('policy.toml') ? 'policy.toml' : undefined);
-  const declared = file === undefined ? { tables, queues } : { queues: {}, ...readPolicy(file) };
-  return {
-    env: settings && Object.fromEntries(settings.map(([name, value]) => [name, String(value)])),
-    maxBody,
-    interleave,
-    tables: checkedTables(declared.tables ?? {}),
-    queues: declared.queues && checkedQueues(declared.queues),
-    grants: declared.capabilities && new Grants(declared.capabilities),
-  };
+/** @type {(call: Call, f: () => unknown) => Promise<any>} */
+function runCall(call, f) {
+  interceptWaits();
+  return call.run(f);
 }
 
-class Node {
-  #memory = (Memory.here = new Memory());
+/** @implements {Node} */
+class TestNode {
   #module;
   #options;
-  #begun = false;
-  /** Resolves when `init` has run, for interleaved requests. */
+  #state;
+  /** This node and those that it was ever linked with, directly or through others, by their numbers. @type {Map<number, TestNode>} */
+  #cluster;
+  /** The call of `init`, and the result of the registrations in it. @type {{ call: Call, registered: Promise<void> } | undefined} */
+  #init;
+  #hasStarted = false;
+  /** Resolves when `init` has run, for interleaved requests. @type {Promise<void> | undefined} */
   #ready;
-  #jobs = new JobRunner(this.#memory, (f) => this.#call(f, 'one turn'));
-  id = this.#memory.id;
 
+  /**
+   * @param {any} module
+   * @param {Options} options
+   */
   constructor(module, options) {
     this.#module = module;
     this.#options = checkedOptions(options);
-    this.#memory.env = this.#options.env;
-    this.#memory.tables = this.#options.tables;
-    this.#memory.queues = this.#options.queues;
-    this.#memory.grants = this.#options.grants;
+    this.#state = new NodeState(this.#options.policy, this.#options.env);
+    this.#cluster = new Map([[this.#state.number, this]]);
+    this.id = this.#state.id;
+    NodeState.last = this.#state;
   }
 
+  /** @type {Node['fetch']} */
   fetch = (path, init) => (this.#options.interleave ? this.#interleaved(path, init) : queued(() => this.#sequential(path, init)));
 
   tick = () =>
     queued(async () => {
-      for (const { f } of tick.noted) await this.#handle(f);
+      for (const { f } of tick.noted) await this.#call('event', f);
     });
 
-  jobs = (queue) => this.#jobs.list(queue);
-  runJobs = () => queued(() => this.#jobs.runDue());
-  advance = (milliseconds) => queued(() => this.#jobs.advance(milliseconds));
+  /** @type {Node['jobs']} */
+  jobs = (queue) => {
+    /** @type {StoredJob[]} */
+    const jobs = this.#request('jobs', { queue });
+    return jobs.map((job) => ({ ...job, payload: value(job.payload)?.json() }));
+  };
 
-  turn = (f) => queued(() => this.#call(f, 'one turn'));
+  runJobs = () => queued(() => this.#runJobs(undefined));
+
+  /** @type {Node['advance']} */
+  advance = (milliseconds) =>
+    queued(async () => {
+      if (!(Number.isFinite(milliseconds) && milliseconds >= 0)) throw new TypeError(`advance() needs milliseconds, not ${String(milliseconds)}`);
+      const now = this.#state.now ?? Date.now();
+      this.#state.setTime(now);
+      return this.#runJobs(now + Math.round(milliseconds));
+    });
+
+  /** @type {Node['turn']} */
+  turn = (f) => queued(() => this.#call('test', f));
+
+  /** @type {Node['run']} */
   run = ({ args = [], stdin = '' } = {}) =>
     queued(() => {
-      this.#memory.input = { args, stdin: Buffer.from(stdin) };
-      return this.#call(() => this.#module.run(), 'event');
+      this.#state.input = { args, stdin: Buffer.from(stdin) };
+      return this.#call('handler', () => this.#module.run());
     });
-  shutdown = () => queued(() => this.#handle(() => this.#module.shutdown?.()));
 
+  shutdown = () => queued(() => this.#call('event', () => this.#module.shutdown?.()));
+
+  /** @type {Node['at']} */
   at = (time) => {
     const milliseconds = time instanceof Date || typeof time === 'number' ? new Date(time).getTime() : NaN;
     if (!(milliseconds >= 0)) throw new TypeError(`at() needs a Date or milliseconds since 1970, not ${String(time)}`);
-    this.#memory.now = milliseconds;
-    this.#jobs.noteTime(milliseconds);
+    this.#state.setTime(milliseconds);
   };
 
-  deny = (...families) => families.forEach((family) => this.#memory.denied.add(family));
+  /** @type {Node['deny']} */
+  deny = (...grants) => {
+    // A module that watches a denied family must still start.
+    this.#register();
+    this.#request('deny', { grants });
+  };
 
-  sync = (other) =>
-    queued(async () => {
-      for (const [one, two] of [[other, this], [this, other]]) {
-        if (one.#memory.linked.has(two)) continue;
-        one.#memory.linked.add(two);
-        one.#memory.met.set(two.id, two.#memory);
-        await one.#handle(() => peer.handler.onPeer(member(two, 'alive')));
-      }
-      await other.#take(this);
-      await this.#take(other);
-    });
+  /** @type {Node['sync']} */
+  sync = (other) => queued(() => this.#setLink('link', other));
 
-  cut = (other) =>
-    queued(async () => {
-      for (const [one, two] of [[other, this], [this, other]]) {
-        if (one.#memory.linked.delete(two)) await one.#handle(() => peer.handler.onPeer(member(two, 'dead')));
-      }
-    });
+  /** @type {Node['cut']} */
+  cut = (other) => queued(() => this.#setLink('cut', other));
 
-  /** A call of the long-lived instance, which does not hear of what it writes. */
-  #handle = (f) => this.#call(f, 'event', false);
-
-  #take = (other) => this.#call(() => this.#memory.merge(other.#memory.replicated), 'one turn');
-
-  async #begin() {
-    if (this.#begun) return;
-    this.#begun = true;
-    if (this.#memory.grants) await this.#handle(() => [tick, change, message].forEach(({ init }) => init()));
-    if (this.#module.init) return this.#handle(() => this.#module.init());
-    this.#memory.commit();
-    return this.#announce(false);
+  /** @type {(op: string, fields?: object) => any} */
+  #request(op, fields) {
+    return this.#state.request(op, { node: this.#state.number, ...fields });
   }
 
-  /** Runs `f`, after `init`, and then what hears of its doings. */
-  async #call(f, kind, heard = true) {
-    await this.#begin();
-    interceptWaits();
-    const result = await new Call(this.#memory, kind).run(f);
-    await this.#announce(heard);
+  /** @param {'test' | 'handler' | 'init' | 'event'} kind */
+  #begin(kind) {
+    return new Call(this.#state, this.#request('begin', { kind }).session, kind === 'test' ? kind : 'handler');
+  }
+
+  /** Registers the timers, watchers and subscribers, once. */
+  #register() {
+    if (this.#init) return this.#init;
+    const call = this.#begin('init');
+    const registered = asGuest(async () => [tick, change, message].forEach(({ init }) => init()), call);
+    registered.catch(() => {}); // `#start` throws the error.
+    this.#init = { call, registered };
+    return this.#init;
+  }
+
+  /** Runs `init` before the first call. Until then, a test can set the clock and write values. */
+  async #start() {
+    if (this.#hasStarted) return;
+    this.#hasStarted = true;
+    const { call, registered } = this.#register();
+    if (this.#module.init) await runCall(call, () => registered.then(() => this.#module.init()));
+    // Without a task of its own, so that a test with mock timers finds the first handler started.
+    else await registered.finally(() => call.request('end', {}));
+    await this.#deliver();
+  }
+
+  /**
+   * Runs `f` in a new session, and then the handlers that hear of what it did.
+   * @param {'test' | 'handler' | 'event'} kind
+   * @param {() => unknown} f
+   */
+  async #call(kind, f) {
+    await this.#start();
+    const result = await runCall(this.#begin(kind), f);
+    await this.#deliver();
     return result;
   }
 
+  /** @type {Node['fetch']} */
   async #sequential(path, init) {
-    await this.#begin();
-    const response = await this.#request(new Call(this.#memory, 'request'), path, init);
-    await this.#announce(true);
+    await this.#start();
+    const response = await this.#exchange(await receive(path, init));
+    await this.#deliver();
     return response;
   }
 
+  /** @type {Node['fetch']} */
   async #interleaved(path, init) {
-    await (this.#ready ??= queued(() => this.#begin()));
+    await (this.#ready ??= queued(() => this.#start()));
     await last;
-    // Requests that are sent together start from the same state.
-    const visible = this.#memory.committed;
+    const received = await receive(path, init);
+    // Requests that are sent together enter the scheduler's queue together.
     await nextTask();
-    const response = await this.#request(new Call(this.#memory, 'interleaved request'), path, init, visible);
-    await queued(() => this.#announce(true));
+    const response = await this.#exchange(received);
+    await queued(() => this.#deliver());
     return response;
   }
 
-  async #request(call, path, init, visible) {
-    const request = await receive(call, path, init, this.#options.maxBody);
-    if (request instanceof Response) return request;
-    let hasHead = false;
+  /** @param {Received} received */
+  #exchange(received) {
     interceptWaits();
-    try {
-      return await call.run(() => serve(call, this.#module.default, request, () => (hasHead = true)), visible);
-    } catch (e) {
-      if (hasHead) throw e;
-      // A timer has thrown or a cluster lock was lost, and the error is logged.
-      return plain(500, 'internal error');
+    return exchange(this.#state, this.#module.default, received, this.#options);
+  }
+
+  /** Runs attempts until no job is due before this time, and returns their number. @param {number | undefined} until */
+  async #runJobs(until) {
+    await this.#start();
+    await this.#deliver();
+    for (let attempts = 0; ; attempts++) {
+      const { now, session, job } = this.#request('job', { until });
+      if (this.#state.now !== undefined) this.#state.setTime(now);
+      if (!job) return attempts;
+      const attempt = runCall(new Call(this.#state, session, 'job'), () => runAttempt(job, (handler) => handler()));
+      await attempt.catch(() => {}); // The error is logged, and stored with the job.
+      await this.#deliver();
     }
   }
 
-  /** Passes the new commits on to watchers, peers and subscribers. */
-  async #announce(heard) {
-    const memory = this.#memory;
-    const commits = memory.news.splice(0);
-    const news = commits.flatMap(({ writes }) => writes);
-    const watched = commits.filter(({ isInterleaved }) => heard || isInterleaved).flatMap(({ writes }) => writes);
-    const isVisible = ({ family, key }) => memory.grants?.canRead(family, key) ?? true;
-    if (watched.length > 0) await this.#handle(() => change.handler.onChange(memory.changes(watched).filter(isVisible)));
-    if (news.length > 0) for (const node of memory.linked) await node.#take(this);
-    for (const { key: topic, value: payload } of news.filter(({ family }) => family === 'messaging')) {
-      for (const node of [this, ...memory.linked]) await node.#handle(() => message.handler.onMessage({ topic, payload, node: this.id }));
+  /** @type {(op: 'link' | 'cut', other: Node) => Promise<void>} */
+  async #setLink(op, other) {
+    if (!(other instanceof TestNode)) throw new TypeError('sync() and cut() need another test node');
+    await other.#start();
+    await this.#start();
+    this.#state.request(op, { nodes: [this.#state.number, other.#state.number] });
+    for (const [number, node] of other.#cluster) {
+      this.#cluster.set(number, node);
+      node.#cluster = this.#cluster;
     }
-    Memory.here = memory;
+    await this.#deliver();
+  }
+
+  /** Calls the handlers of all changes, messages and members that wait on the linked nodes. */
+  async #deliver() {
+    for (let due = this.#request('event'); due; due = this.#request('event')) {
+      const { tag, val } = due.event;
+      const node = this.#cluster.get(due.node) ?? this;
+      await runCall(new Call(node.#state, due.session, 'handler'), () => HANDLERS[tag](val));
+    }
+    NodeState.last = this.#state;
   }
 }
 
-export const node = (module, options = {}) => new Node(module, options);
+/** @type {typeof import('./testing.d.ts').node} */
+export const node = (module, options = {}) => new TestNode(module, options);

@@ -1,4 +1,4 @@
-// Makes calls as wit/calls.json writes them, which says how, by the functions of the SDK: on a node in memory in the tests
+// Makes calls as wit/calls.json writes them, which says how, by the functions of the SDK: on a test node in the tests
 // here, and as a guest in those of the host.
 
 import * as numax from '@numax/sdk';

@@ -4,9 +4,9 @@ import test from 'node:test';
 import { node } from '@numax/sdk/test';
 import { play } from './calls.js';
 
-const { cases } = JSON.parse(readFileSync(new URL('../../wit/calls.json', import.meta.url), 'utf8'));
+const table = JSON.parse(readFileSync(new URL('../../wit/calls.json', import.meta.url), 'utf8'));
 
-for (const { name, deny = [], tables, queues, calls } of cases) {
+for (const { name, deny = [], tables, queues, calls } of [...table.cases, ...table['host-only']]) {
   test(name, async () => {
     const here = node({ default: { fetch: async () => Response.json(await play(calls)) } }, { tables, queues });
     here.deny(...deny);

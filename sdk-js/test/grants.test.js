@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { after } from 'node:test';
-import { claims, env, every, expiring, id, map, maps, publish, sql } from '@numax/sdk';
+import { claims, env, every, expiring, id, map, maps, publish } from '@numax/sdk';
 import { node } from '@numax/sdk/test';
 
 const dir = mkdtempSync(join(tmpdir(), 'numax-policy-'));
@@ -51,17 +51,6 @@ test('granted calls work', async () => {
 test('an assignment to a variable fails, and leaves it readable', async () => {
   await assert.rejects(handle(() => (env.SHOP_A = '2')), /env.SHOP_A is read-only/);
   assert.equal(await handle(() => env.SHOP_A), '1');
-});
-
-test('a double-quoted string is a name', async () => {
-  await assert.rejects(handle(() => sql`SELECT "confirmed"`), /no such column/);
-});
-
-test('a query cannot read the clock', async () => {
-  for (const f of [() => sql`SELECT date(${'Now'})`, () => sql`SELECT strftime('%s')`, () => sql`SELECT unixepoch('subsec')`]) {
-    await assert.rejects(handle(f), /cannot read the clock/);
-  }
-  assert.deepEqual(await handle(() => sql`SELECT ${'now'} AS a, date(${'2030-01-02'}) AS b`), [{ a: 'now', b: '2030-01-02' }]);
 });
 
 test('a timer needs time', async () => {

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import test from 'node:test';
-import { counter, doc, fetch as sdkFetch, list, map, passwords, pnCounter, register, turn, watch } from '@numax/sdk';
+import { counter, fetch as sdkFetch, list, map, passwords, pnCounter, register, turn, watch } from '@numax/sdk';
 import { node } from '@numax/sdk/test';
 
 const sleep = (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds));
@@ -34,10 +34,11 @@ test('requests run one after another by default', async () => {
 
 test('a check without its lock is a race', async () => {
   assert.deepEqual(await signUps({}), RACE);
-  assert.deepEqual(await signUps({ after: lock }), RACE);
+  // The second request waits for the lock, so the third one sees the first.
+  assert.deepEqual(await signUps({ after: lock }), [201, 201, 409]);
   assert.deepEqual(await signUps({ before: ({ url }) => turn.lockHere(url) }), RACE);
   assert.deepEqual(await signUps({ before: () => sleep(5) }), RACE);
-  assert.deepEqual(await signUps({ before: lock, after: () => sleep(5) }), RACE);
+  assert.deepEqual(await signUps({ after: () => sleep(5) }), RACE);
 });
 
 test('a lock holds through whatever ends no turn', async () => {
@@ -52,7 +53,13 @@ test('a lock holds through whatever ends no turn', async () => {
   assert.deepEqual(await signUps({ before: () => sleep(5).then(lock) }), ONE);
 });
 
-test('a fetch releases the lock, also when it is mocked', async (t) => {
+test('a wait under a lock stops each request', async (t) => {
+  t.mock.method(console, 'error', () => {});
+  t.mock.method(console, 'warn', () => {});
+  assert.deepEqual(await signUps({ before: lock, after: () => sleep(5) }), [500, 500, 500]);
+});
+
+test('a fetch lets the other requests run, also when it is mocked', async (t) => {
   const held = [];
   const server = createServer((_, response) => held.push(response) === 3 && held.splice(0).forEach((one) => one.end('ok')));
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -60,10 +67,10 @@ test('a fetch releases the lock, also when it is mocked', async (t) => {
   const url = `http://127.0.0.1:${server.address().port}/`;
   for (const send of [fetch, sdkFetch]) {
     const after = async () => assert.deepEqual(await send(url).then(async (response) => [response.url, await response.text()]), [url, 'ok']);
-    assert.deepEqual(await signUps({ before: lock, after }), RACE);
+    assert.deepEqual(await signUps({ after }), RACE);
   }
   t.mock.method(globalThis, 'fetch', async () => new Response());
-  assert.deepEqual(await signUps({ before: lock, after: () => fetch(url) }), RACE);
+  assert.deepEqual(await signUps({ after: () => fetch(url) }), RACE);
   assert.equal(fetch.mock.callCount(), 3);
 });
 
@@ -75,13 +82,12 @@ test('concurrent writes merge, and only a read-modify-write loses one', async ()
     pnCounter('stock').decrement();
     register('count').set(String(Number(register('count').get() ?? 0) + 1));
     list('paths').insert('last', url.at(-1));
-    doc('log').text().insert(0, url.at(-1));
     counter('visits').increment();
     return new Response();
   }
   await thrice(serving(fetch, { interleave: true }));
   assert.deepEqual([counter('visits').get(), pnCounter('stock').get(), register('count').get().text()], [9, -3, '1']);
-  assert.deepEqual([Array.from(list('paths'), ([, path]) => path.text()), doc('log').text().get()], [['a', 'b', 'c'], 'cba']);
+  assert.deepEqual(Array.from(list('paths'), ([, path]) => path.text()).sort(), ['a', 'b', 'c']);
   assert.equal(heard.length, 3);
 });
 

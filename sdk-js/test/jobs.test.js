@@ -1,14 +1,15 @@
 // Jobs and schedules on test nodes, beyond wit/calls.json.
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'node:test';
 import { counter, queue, turn, watch } from '@numax/sdk';
 import { node } from '@numax/sdk/test';
 
-const [SECOND, HOUR, DAY] = [1000, 3_600_000, 86_400_000];
+const HOUR = 3_600_000;
+const DAY = 86_400_000;
 const START = Date.UTC(2030, 0, 1);
 const writes = counter('writes');
 
@@ -124,7 +125,7 @@ test('an outbound request commits the earlier turn, and fails the attempt under 
   mail.enqueue(true);
   await here.runJobs();
   assert.equal(writes.get(), 1);
-  assert.match(here.jobs().map(({ error }) => error).join('\n'), /late\n.*would release the cluster lock/);
+  assert.match(here.jobs().map(({ error }) => error).join('\n'), /late\n.*while it held a lock/);
 });
 
 test('the policy declares the queues and binds the handler', async (t) => {
@@ -153,29 +154,20 @@ test('a linked node runs a job once, and one without its queue keeps it', async 
 });
 
 test('mistakes are refused', async (t) => {
-  const { here } = start(t, (_, job) => job.later(0));
+  const { here } = start(t);
   for (const options of [5, new Date(), { dealy: 1 }, { delay: '1h' }, { key: 1 }]) assert.throws(() => mail.enqueue(1, options), TypeError);
   for (const job of ['a', {}, { key: 'a', id: 'b' }, { key: undefined }]) assert.throws(() => mail.cancel(job), TypeError);
   for (const delay of [NaN, Date.now()]) assert.throws(() => mail.enqueue(1, { delay }), { code: 'invalid' });
   assert.throws(() => queue('mail', () => {}), /already has a handler/);
   assert.throws(() => here.jobs('mial'), /no \[queues.mial\]/);
-  mail.enqueue();
-  await assert.rejects(here.runJobs(), /still due/);
 });
 
-const table = JSON.parse(readFileSync(new URL('../../wit/schedules.json', import.meta.url), 'utf8'));
-
-test('schedules have the occurrences of the host', async (t) => {
-  for (const { schedule, timezone, from, next } of table.cases) {
-    const [here, times, runs] = [node({}, { queues: { mail: { schedule, timezone } } }), next.map(Date.parse), []];
-    handler = (time) => runs.push([time, Date.now()]);
-    here.at(Date.parse(from));
-    await here.advance(times.at(-1) - Date.parse(from));
-    assert.deepEqual(runs, times.map((time) => [time, time]), `${schedule} ${from}`);
-  }
-  for (const settings of [...table.unsupported.map((schedule) => ({ schedule })), { schedule: '@daily', timezone: 'Berlin' }]) {
-    await assert.rejects(start(t, undefined, settings).here.advance(SECOND), /a test node cannot run the schedule/);
-  }
+test('a schedule runs as on a real node, and a wrong one is refused', async (t) => {
+  const { here, runs } = start(t, undefined, { schedule: '15 6 * * SUN-SUN' });
+  await here.advance(14 * DAY);
+  const sundays = [6, 13].map((day) => Date.UTC(2030, 0, day, 6, 15));
+  assert.deepEqual(runs, sundays.map((time) => [time, 1, time - START]));
+  assert.throws(() => node({}, { queues: { mail: { schedule: '@daily', timezone: 'Berlin' } } }), /Berlin/);
 });
 
 test('missed occurrences run once, late', async (t) => {

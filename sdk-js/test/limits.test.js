@@ -2,57 +2,20 @@
 
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { counter, doc, env, follow, id, info, inTurns, map, publish, turn } from '@numax/sdk';
+import { env, follow, id, info, inTurns, map, turn } from '@numax/sdk';
 import { node } from '@numax/sdk/test';
 
 const serving = (fetch, options) => node({ default: { fetch } }, options);
 const numbers = (count) => Array(count).keys();
-const MIB = new Uint8Array(1 << 20);
 
-/** A write for each limit of a turn, and how many of them fit. */
-const WRITES = [
-  [(n) => turn.lockHere(`${n}`), 100],
-  [(n) => map('m').set(`${n}`, ''), 10_000],
-  [(n) => map('m').set(`${n}`, MIB), 3],
-  // Each operation takes 45 bytes beside its key, field and value.
-  [(n) => map('m').set(`${1000 + n}`, MIB.subarray(0, 974)), 4096],
-  [() => publish('a', ''), 1000],
-  [() => publish('a', MIB.subarray(0, 64 << 10)), 16],
-  [(n) => doc(`${n}`).text().set('a'), 1000],
-];
-
-test('a turn has the limits of a real node', async () => {
-  for (const [write, fitting] of WRITES) {
-    await node({}).turn(() => {
-      for (const n of numbers(fitting)) write(n);
-      assert.throws(() => write(fitting), { code: 'invalid' }, String(write));
-      turn.commit();
-      write(fitting);
-    });
-  }
-});
-
-test('a lock counts once, and outlives a rollback', () =>
-  node({}).turn(() => {
-    for (const n of numbers(300)) turn.lockHere(`${n % 100}`);
+test('inTurns commits before a turn is full', async () => {
+  const large = new Uint8Array(1 << 20);
+  await node({}).turn(() => {
+    for (const n of inTurns(numbers(150))) turn.lockHere(`${n}`);
+    for (const n of inTurns(numbers(5))) map('m').set(`${n}`, large);
     turn.rollback();
-    assert.throws(() => turn.lockHere('one more'), { detail: 'more than 100 locks in one turn' });
-  }));
-
-test('inTurns stays within every limit', async () => {
-  for (const [write, fitting] of WRITES) {
-    const perItem = Math.ceil(fitting / 400);
-    await node({}).turn(() => {
-      for (const item of inTurns(numbers(Math.ceil((fitting + 1) / perItem)))) for (const n of numbers(perItem)) write(item * perItem + n);
-      turn.rollback();
-    });
-  }
-  assert.ok(doc('0').text().get(), 'the first turn is committed');
-});
-
-test('a topic is checked', () => {
-  node({});
-  for (const topic of ['', 'a..b', 'a.*', 'a b', 'a'.repeat(256)]) assert.throws(() => publish(topic, ''), { code: 'invalid' }, topic);
+  });
+  assert.ok(map('m').contains('0'), 'the first turn is committed');
 });
 
 test('a request has the limits of a real node', async () => {
@@ -72,12 +35,6 @@ test('a connection follows at most 100 names, in a GET request', async (t) => {
   });
   const responses = [await here.fetch('/100'), await here.fetch('/101'), await here.fetch('/1', { method: 'POST' })];
   assert.deepEqual(responses.map(({ status }) => status), [200, 500, 500]);
-});
-
-test('a limit of 0 means no limit', () => {
-  node({});
-  for (const n of inTurns(numbers(10_001))) map('m').set(`${n}`, '');
-  assert.equal([...map('m').entries({ limit: 0 })].length, 10_001);
 });
 
 test('each node has its own settings', async () => {
@@ -125,9 +82,3 @@ test('ids increase when the real clock goes back', (t) => {
   t.mock.method(Date, 'now', () => 1000);
   assert.ok(first < id());
 });
-
-test('a counter is one operation, however often it grows', () =>
-  node({}).turn(() => {
-    for (const _ of numbers(10_001)) counter('c').increment();
-    assert.equal(counter('c').get(), 10_001);
-  }));

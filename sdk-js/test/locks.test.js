@@ -78,7 +78,7 @@ test('a commit point under a lock stops the guest, also if the handler catches t
       }));
       const { status } = await here.fetch('/', { method: 'POST', body: new Uint8Array(2 << 20) });
       assert.deepEqual([status, await here.turn(() => sold.get())], commits ? [200, 1] : [500, 0], String(step));
-      if (!commits) assert.match(logged.mock.calls[0].arguments[0], /would release the cluster lock "seats"/);
+      if (!commits) assert.match(logged.mock.calls[0].arguments[0], /while it held a lock/);
     }
     assert.equal(outbound.mock.callCount(), commits ? 2 : 0);
   }

@@ -1,13 +1,13 @@
 // Queries on test nodes, beyond wit/calls.json.
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'node:test';
+import { pathToFileURL } from 'node:url';
 import { follow, json, map, register, sql, turn } from '@numax/sdk';
 import { node } from '@numax/sdk/test';
-import { FUNCTIONS } from '../src/testing/sql/program.js';
 
 const tables = { notes: { maps: 'note:*', columns: { title: 'text', tags: 'json' }, each: ['tags'] } };
 
@@ -27,32 +27,28 @@ test('a template binds its values', () => {
 });
 
 test('safe integers are numbers, and others are BigInts', () => {
-  node({});
+  node({}, { tables });
   const row = sql`SELECT ${2 ** 53 - 1} AS safe, ${2 ** 53 - 1} + 1 AS large, ${-5n} AS small, ${true} AS yes, ${false} AS no, typeof(${1e20}) AS kind`;
   assert.deepEqual(row, [{ safe: 2 ** 53 - 1, large: 2n ** 53n, small: -5, yes: 1, no: 0, kind: 'real' }]);
   assert.throws(() => sql('SELECT ?', 2n ** 63n), { code: 'invalid' });
 });
 
+test('real numbers are exact', () => {
+  node({}, { tables });
+  for (const x of [0.1 + 0.2, 5e-324, -1.7976931348623157e308, Infinity, -Infinity]) assert.deepEqual(sql`SELECT ${x} AS x`, [{ x }]);
+});
+
 test('bytes and named placeholders bind, and undefined does not', () => {
-  node({});
+  node({}, { tables });
   assert.deepEqual(sql('SELECT :a AS a, :b AS b, :a AS c', new Uint8Array([1]).buffer, null), [{ a: new Uint8Array([1]), b: null, c: new Uint8Array([1]) }]);
   assert.throws(() => sql('SELECT ?, ?', 1, undefined), { name: 'TypeError', message: /parameter 2 .* undefined/ });
   for (const x of [new Date(), [1], {}]) assert.throws(() => sql('SELECT ?', x), TypeError);
 });
 
 test('a row loses no column', () => {
-  node({});
+  node({}, { tables });
   assert.deepEqual(Object.entries(sql('SELECT 1 AS __proto__')[0]), [['__proto__', 1]]);
   assert.throws(() => sql('SELECT 1 AS id, 2 AS id'), { code: 'invalid', message: /two columns named "id"/ });
-});
-
-test('a query may call the functions that the host allows, and read no internal table', () => {
-  const host = readFileSync(new URL('../../host/data/sql/src/guard.rs', import.meta.url), 'utf8');
-  assert.deepEqual(FUNCTIONS, /const FUNCTIONS: &str = "(.*?)"/s.exec(host)[1].trim().split(/\s+/));
-  node({}, { tables });
-  assert.throws(() => sql('SELECT id FROM notes ORDER BY RANDOM()'), { code: 'invalid', message: /cannot call random/ });
-  assert.throws(() => sql('SELECT name FROM sqlite_schema'), { code: 'invalid' });
-  assert.deepEqual(sql("SELECT rank() OVER (ORDER BY value) AS n, value ->> 'a' AS a FROM json_each(?) WHERE value LIKE '%'", '[{"a":2}]'), [{ n: 1, a: 2 }]);
 });
 
 test('large integers in JSON stay exact', () => {
@@ -89,35 +85,11 @@ test('a live query is checked, in both forms', async () => {
 });
 
 test('tables come from a policy', (t) => {
-  const policy = policyFile(t, `version = 1 # [tables.no]
-[capabilities]
-maps = { read = ["a#*"], write = ['a#*'] }
-network.serve = true
-[[other]]
-x = 1.5
-[tables]
-small.sets = "s:*"
-[tables."order"]
-maps    = "a#\\u00e9:*"
-indexes = [
-  ["b", "a"], # a comment
-]
-[tables.order.columns]
-b = "integer"
-a = 'text'
-`);
-  node({}, { policy });
-  map('a#é:1').set('b', '2');
-  assert.deepEqual(Object.entries(sql('SELECT * FROM "order"')[0]), [['id', '1'], ['b', 2], ['a', null]]);
-  assert.deepEqual(sql('SELECT * FROM small'), []);
-});
-
-test('a wrong declaration is refused', (t) => {
-  assert.throws(() => node({}, { policy: policyFile(t, 'version = 1\n[tables.a]\nmaps = ["x"') }), /policy.toml:3/);
-  const wrong = [{}, { maps: 'a', sets: 'a' }, { maps: 'a', columns: { 'a"': 'text' } }, { maps: 'a', columns: { a: 'date' } }, { maps: 'a', each: ['id'] }];
-  for (const table of wrong) assert.throws(() => node({}, { tables: { table } }), /the table "table" is not valid/);
-  node({});
-  assert.throws(() => sql('SELECT id FROM notes'), /has no tables/);
+  const text = '[capabilities]\nmaps = ["a:*"]\n[tables.orders]\nmaps = "a:*"\ncolumns = { b = "integer", a = "text" }';
+  node({}, { policy: pathToFileURL(policyFile(t, text)) });
+  map('a:1').set('b', '2');
+  assert.deepEqual(Object.entries(sql('SELECT * FROM orders')[0]), [['id', '1'], ['b', 2], ['a', null]]);
+  assert.throws(() => node({}, { tables: { orders: {} } }), /`tables.orders` has no source/);
 });
 
 test("search terms find all words of a user's text, and the last as a prefix", () => {

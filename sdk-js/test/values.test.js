@@ -67,10 +67,10 @@ test('many values are listed by what their keys begin with', () => {
 
 test('more than a turn holds', () => {
   node({});
-  const names = Array.from({ length: 12_000 }, (_, n) => `f${String(n).padStart(5, '0')}`);
+  const names = Array.from({ length: 10_100 }, (_, n) => `f${String(n).padStart(5, '0')}`);
   for (const name of inTurns(names)) map('m').set(name, name);
-  assert.deepEqual(Array.from(map('m'), ([name]) => name), names);
-  assert.equal([...map('m').entries({ limit: 11_000, backwards: true })].at(-1)[0], 'f01000');
+  assert.deepEqual(Array.from(map('m').entries({ limit: 0 }), ([name]) => name), names);
+  assert.equal([...map('m').entries({ limit: 10_050, backwards: true })].at(-1)[0], 'f00050');
   assert.equal(map('m').clear(), false);
   map('m').sweep();
   assert.equal(map('m').size(), 0);

@@ -4,11 +4,11 @@ import { currentCall } from '../parity.js';
 import { intercept } from './globals.js';
 
 /** The time on the caller's node, if a test has set it. */
-const nodeTime = () => currentCall()?.memory.now;
+const nodeTime = () => currentCall()?.node.now;
 
 export function installClock() {
-  intercept(Date, 'now', (call, original) => call.memory.now ?? original());
-  intercept(performance, 'now', (call, original) => original() + call.memory.skipped);
+  intercept(Date, 'now', (call, original) => call.node.now ?? original());
+  intercept(performance, 'now', (call, original) => original() + call.node.skipped);
   globalThis.Date = new Proxy(Date, {
     construct: (date, args, subclass) => Reflect.construct(date, args.length === 0 && nodeTime() !== undefined ? [nodeTime()] : args, subclass),
     apply: () => new Date().toString(),
@@ -17,7 +17,7 @@ export function installClock() {
 
   // Without an argument, these format the current time.
   const { prototype } = Intl.DateTimeFormat;
-  intercept(prototype, 'formatToParts', (call, original, date = call.memory.now) => original(date));
+  intercept(prototype, 'formatToParts', (call, original, date = call.node.now) => original(date));
   const { get } = Object.getOwnPropertyDescriptor(prototype, 'format') ?? {};
   Object.defineProperty(prototype, 'format', {
     get() {

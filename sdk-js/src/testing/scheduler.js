@@ -1,20 +1,21 @@
 // Runs the calls of test nodes turn by turn. docs/design/sdks.md explains how one thread shows the races of several.
 //
-// One turn runs at a time, so a lock is always free. A turn ends when its call returns, or when no promise job is left and the
-// call waits for a timer or a server. The timers and fetches of waits.js continue a call only through this file's queue.
+// One turn runs at a time. A turn ends when its call returns, or when no promise job is left and the call waits for a timer or a
+// server. The timers and fetches of waits.js continue a call only through this file's queue.
 
 import { setImmediate } from 'node:timers/promises';
-import { report } from '../errors.js';
-import { Memory } from '../node.js';
+import { headline, report } from '../errors.js';
 import { asGuest, outsideGuest } from '../parity.js';
+import { Stopped, request } from './client.js';
+import { NodeState } from './node-state.js';
 
-/** @typedef {'request' | 'interleaved request' | 'event' | 'one turn'} Kind */
+/** @typedef {'test' | 'handler' | 'interleaved request' | 'job'} Kind `test` is the test's own code, which runs as one turn. */
 /** @typedef {{ value: unknown, isError?: boolean }} Outcome */
-/** @typedef {{ call: Call, run: () => void, visible: number }} Task `visible` is how much of the node's log the turn sees. */
+/** @typedef {{ call: Call, run: () => void }} Task */
 /**
  * @typedef {object} Timer
  * @property {Call} call
- * @property {number} due on the clock `Memory.elapsed`
+ * @property {number} due on the clock `NodeState.elapsed`
  * @property {boolean} hasExpired whether its delay has really passed
  * @property {() => void} run
  * @property {unknown} handle what `setTimeout` has returned
@@ -29,9 +30,12 @@ const queue = [];
 /** The pending timers of the calls that have not ended. @type {Set<Timer>} */
 export const timers = new Set();
 
+/** The interleaved requests whose last turn the test host has not committed yet. @type {Set<Call>} */
+const postponed = new Set();
+
 let isRunning = false;
 
-/** One call of a module's export. */
+/** One call of a module's export, with its session in the test host. */
 export class Call {
   /** Timers and fetches that will continue the call. */
   waits = 0;
@@ -40,31 +44,27 @@ export class Call {
   /** Fetches that must complete before the call ends. */
   unfinished = 0;
   isOver = false;
-  /** What the `live` functions have been given. Undefined when they may not be called. @type {Set<string> | undefined} */
-  liveNames;
-  /** The files that the response may name, by their tokens. @type {Map<string, import('./file-response.js').Served>} */
-  files = new Map();
   /** Functions that run when the call has ended. @type {(() => void)[]} */
   atEnd = [];
   /** @type {Outcome | undefined} */
   #outcome;
-  /** How much of the node's log the last turn has seen. */
-  #seen = 0;
   /** Set while a turn is open. @type {((value?: unknown) => void) | undefined} */
   #onChange;
 
   /**
-   * @param {Memory} memory
+   * @param {NodeState} node
+   * @param {number} session
    * @param {Kind} kind
    */
-  constructor(memory, kind) {
-    this.memory = memory;
+  constructor(node, session, kind) {
+    this.node = node;
+    this.session = session;
     this.kind = kind;
   }
 
   /** Whether timers and fetches end this call's turns. */
   get canWait() {
-    return !this.isOver && this.kind !== 'one turn';
+    return !this.isOver && this.kind !== 'test';
   }
 
   get hasFailed() {
@@ -74,22 +74,32 @@ export class Call {
   /**
    * Runs the call to its end. An exception rolls back its last turn.
    * @param {() => unknown} handler
-   * @param {number} [visible]
+   * @returns {Promise<any>}
    */
-  run(handler, visible) {
+  run(handler) {
     const start = async () => handler();
     return new Promise((resolve, reject) => {
       this.atEnd.push(() => (this.hasFailed ? reject : resolve)(this.#outcome?.value));
-      this.enqueue(() => start().then((value) => this.#settle({ value }), (value) => this.#settle({ value, isError: true })), visible);
+      this.enqueue(() => start().then((value) => this.#settle({ value }), (value) => this.#settle({ value, isError: true })));
     });
   }
 
   /**
-   * Continues the call in a new turn. An interleaved turn does not see what others commit while it is in the queue.
-   * @param {() => void} run
+   * Sends a request in the call's session. If the node stops the guest, the call fails, also if the handler catches the error.
+   * @type {(op: string, fields: object) => any}
    */
-  enqueue(run, visible = this.memory.committed) {
-    queue.push({ call: this, run, visible: this.kind === 'interleaved request' ? visible : Infinity });
+  request(op, fields) {
+    try {
+      return this.node.request(op, { session: this.session, ...fields });
+    } catch (error) {
+      if (error instanceof Stopped) this.fail(error);
+      throw error;
+    }
+  }
+
+  /** Continues the call in a new turn. @param {() => void} run */
+  enqueue(run) {
+    queue.push({ call: this, run });
     runQueue();
   }
 
@@ -125,28 +135,47 @@ export class Call {
 
   /** Fails the call as a real node does, whatever the handler returns. @param {unknown} error */
   fail(error) {
+    if (this.hasFailed) return;
     report(error);
     this.#outcome = { value: error, isError: true };
   }
 
-  /** @param {Task} task */
-  async takeTurn({ run, visible }) {
+  /** @param {() => void} run */
+  async takeTurn(run) {
     if (this.isOver) return asGuest(run, this);
-    const { memory } = this;
-    Memory.here = memory;
-    memory.begin(Math.max(visible, this.#seen), this.kind === 'interleaved request');
+    NodeState.last = this.node;
     this.#onChange = () => {};
     asGuest(run, this);
     for (await nextTask(); !this.#hasReturned() && (this.waits === 0 || this.busy > 0); await nextTask()) {
       await new Promise((resolve) => (this.#onChange = resolve));
     }
     this.#onChange = undefined;
-    const lostLock = !this.#hasReturned() && memory.lostLock('waiting for a timer or a body');
-    if (lostLock) this.fail(lostLock);
-    if (this.hasFailed) memory.rollback();
-    this.#seen = memory.end();
+    if (!this.#hasReturned()) this.#endTurn('wait', { reason: 'sleep' });
     this.isOver = this.#hasReturned();
-    if (this.isOver) for (const callback of this.atEnd) callback();
+    if (this.isOver) this.#endTurn('end', this.#ending());
+    if (this.kind === 'interleaved request') postponed.add(this);
+    else this.afterCommit();
+  }
+
+  /** Passes on the result if the call has ended. A test that has the result must see the call's writes. */
+  afterCommit() {
+    if (this.isOver) for (const callback of this.atEnd.splice(0)) callback();
+  }
+
+  /** @type {(op: 'wait' | 'end', fields: object) => void} */
+  #endTurn(op, fields) {
+    try {
+      this.request(op, fields);
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  /** The fields of the request `end`. */
+  #ending() {
+    const value = this.#outcome?.value;
+    if (this.kind !== 'job') return { failed: this.hasFailed };
+    return { outcome: this.hasFailed ? { tag: 'retry', val: headline(value).toWellFormed() } : value };
   }
 
   #hasReturned() {
@@ -166,8 +195,22 @@ function fireTimers() {
   const due = [...timers].reduce((earliest, timer) => Math.min(earliest, timer.due), Infinity);
   const earliest = [...timers].filter((timer) => timer.due === due);
   if (earliest.length === 0 || earliest.some((timer) => !timer.hasExpired)) return;
-  Memory.elapsed = due;
+  NodeState.elapsed = due;
   for (const timer of earliest) timer.call.enqueue(timer.run);
+}
+
+/** Commits the postponed turns, which have not seen each other's writes. */
+function flush() {
+  if (postponed.size === 0) return;
+  const calls = [...postponed];
+  postponed.clear();
+  try {
+    request('flush');
+  } catch (error) {
+    // The reply does not say whose commit has failed.
+    for (const call of calls) call.fail(error);
+  }
+  for (const call of calls) call.afterCommit();
 }
 
 /** Runs turns until every call has ended or waits. */
@@ -176,10 +219,13 @@ export function runQueue() {
   isRunning = true;
   void outsideGuest(async () => {
     for (;;) {
+      // Turns of different interleaved requests that are ready together are committed together.
+      const next = queue.at(0)?.call;
+      if (next?.kind !== 'interleaved request' || postponed.has(next)) flush();
       if (queue.length === 0) fireTimers();
       const task = queue.shift();
       if (!task) break;
-      await task.call.takeTurn(task);
+      await task.call.takeTurn(task.run);
     }
     isRunning = false;
   });

@@ -1,11 +1,9 @@
 // Tells the scheduler what a handler waits for: timers, fetches and bodies.
 
 import { LONG_TIMER, call as hostCall, reportTimer } from '../errors.js';
-import { Memory } from '../node.js';
 import { outsideGuest } from '../parity.js';
-import { commitPoint } from './access.js';
 import { intercept } from './globals.js';
-import { activeGrants } from './grants.js';
+import { NodeState, requestHere } from './node-state.js';
 import { runQueue, timers } from './scheduler.js';
 
 /** @import { Call, Timer } from './scheduler.js' */
@@ -40,7 +38,7 @@ function startTimer(call, start, callback, { delay, period, origin }) {
     else if (!call.hasFailed) callback();
   }
   /** @type {Timer} */
-  const timer = { call, due: Memory.elapsed + delay, hasExpired: false, run, handle: start(expire) };
+  const timer = { call, due: NodeState.elapsed + delay, hasExpired: false, run, handle: start(expire) };
   timers.add(timer);
   call.count('waits', 1);
   call.atEnd.push(() => {
@@ -96,12 +94,16 @@ export function remoteBody(call, body) {
   );
 }
 
+/** Commits the turn before an outbound request, and checks its grant. @param {string} target */
+export function beforeFetch(target) {
+  hostCall(requestHere, 'wait', { reason: 'fetch', url: URL.canParse(target) ? new URL(target).origin : undefined });
+}
+
 /** @type {(call: Call, original: Original, ...args: any[]) => Promise<unknown>} */
 async function fetchAndWait(call, original, ...args) {
-  if (!call.canWait || String(args[0]?.url ?? args[0]).startsWith('data:')) return outsideGuest(() => original(...args));
-  const [grants, target] = [activeGrants(), String(args[0]?.url ?? args[0])];
-  if (grants && URL.canParse(target)) hostCall(() => grants.needOrigin(new URL(target)));
-  commitPoint('an outbound request');
+  const target = String(args[0]?.url ?? args[0]);
+  if (!call.canWait || target.startsWith('data:')) return outsideGuest(() => original(...args));
+  beforeFetch(target);
   const response = await call.wait(() => original(...args));
   if (!(response instanceof Response && response.body) || response.body.locked) return response;
   const { url, redirected, type } = response;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { blob, sql } from '@numax/sdk';
+import { blob } from '@numax/sdk';
 import { node } from '@numax/sdk/test';
 import { Hono } from 'hono';
 import { compress } from 'hono/compress';
@@ -20,11 +20,4 @@ test('a file survives middleware that copies the response', async () => {
   const response = await here.fetch('/', { headers: { 'accept-encoding': 'gzip', range: 'bytes=1-' } });
   assert.deepEqual([response.status, await response.text(), response.headers.get('x-copied')], [206, 'ello', 'yes']);
   assert.equal(response.headers.get('content-encoding'), null);
-});
-
-test('a query uses the SQLite of Node.js, or names the package to install', async () => {
-  node({});
-  const builtIn = await import('node:sqlite').catch(() => undefined);
-  if (builtIn?.StatementSync.prototype.setReturnArrays) assert.deepEqual(sql('SELECT 1 AS n'), [{ n: 1 }]);
-  else assert.throws(() => sql('SELECT 1 AS n'), /npm install --save-dev @sqlite.org\/sqlite-wasm/);
 });

@@ -49,4 +49,4 @@ onPeer(({ state }) => { heard.push(state); });
 
 export function init() { list('log').insert('last', 'begin'); }
 export function shutdown() { list('log').insert('last', 'end'); }
-export function run() { list('log').insert('last', 'run'); } // in memory only
+export function run() { list('log').insert('last', 'run'); } // only on a test node

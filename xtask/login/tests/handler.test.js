@@ -149,7 +149,7 @@ test('a missing secret, table or column is named', async (t) => {
   assert.equal((await send(start({}, { env: {} }), '/sign-up/email', ada)).status, 500);
   assert.match(log(), /BETTER_AUTH_SECRET is not set/);
   assert.equal((await send(start({ plugins: [plugins.admin()] }, { policy: policyFor({}) }), '/sign-up/email', ada)).status, 500);
-  assert.match(log(), /no such column: t.role; policy.toml must have the tables that policyTables\(\)/);
+  assert.match(log(), /no such column: t.role .*; policy.toml must have the tables that policyTables\(\)/);
 });
 
 test('the plugins for user names and organisations work, with their unique fields', async () => {

@@ -1,0 +1,18 @@
+// The SDK's `fetch` in tests, in place of ../outgoing.js.
+
+import { currentCall } from '../parity.js';
+import { beforeFetch } from './waits.js';
+
+/** @type {(request: Request, timeout: number) => Promise<Response>} */
+export async function send(request, timeout) {
+  const whole = async () => {
+    const response = await fetch(request, { signal: AbortSignal.any([request.signal, AbortSignal.timeout(timeout)]) });
+    await response.clone().arrayBuffer();
+    return response;
+  };
+  const caller = currentCall();
+  if (!caller) return whole();
+  beforeFetch(request.url);
+  caller.count('unfinished', 1);
+  return caller.wait(whole).finally(() => caller.count('unfinished', -1));
+}
