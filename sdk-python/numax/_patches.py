@@ -18,7 +18,7 @@ from types import ModuleType, SimpleNamespace
 from typing import Any
 
 from numax import _inline
-from numax._node import Memory
+from numax._node import NodeState, Session
 
 _real = SimpleNamespace(**vars(time))
 _select: Callable[..., Any] = selectors.DefaultSelector.select
@@ -28,19 +28,21 @@ _ABSENT = object()
 
 def _is_handler() -> bool:
     """False in the test's other threads, such as that of a mock server."""
-    return Memory.here.scheduler.task.thread == threading.get_ident()
+    return Session.here().thread == threading.get_ident()
 
 
-def _wait(seconds: float | None, block: Callable[[float | None], Any]) -> Any:
+def _wait(reason: str, seconds: float | None, block: Callable[[float | None], Any]) -> Any:
     """Ends the turn, lets other requests run, and calls `block` with the time that is left. A timeout moves a clock that was set."""
     if not _is_handler():
         return block(seconds)
-    node, began = Memory.here, time.monotonic()
+    session = Session.here()
+    node = session.node
+    began = time.monotonic()
     start = node.now
-    node.scheduler.wait("a sleep or a wait for the network")
+    session.request("wait", reason=reason)
     events = block(seconds and max(began + seconds - time.monotonic(), 0))
     if seconds and not events and start is not None and node.now is not None:
-        node.now = max(node.now, start + seconds)
+        node.set_time(max(node.now, start + seconds))
     return events
 
 
@@ -48,10 +50,12 @@ class _Time:
     """Replacements for functions of `time`. As bound methods they can be class attributes, like the originals."""
 
     def time(self) -> Any:
-        return _real.time() if Memory.here.now is None else float(Memory.here.now)
+        now = Session.here().node.now
+        return _real.time() if now is None else float(now)
 
     def time_ns(self) -> Any:
-        return _real.time_ns() if Memory.here.now is None else round(Memory.here.now * 1e6) * 1000
+        now = Session.here().node.now
+        return _real.time_ns() if now is None else round(now * 1e6) * 1000
 
     def gmtime(self, seconds: float | None = None) -> Any:
         return _real.gmtime(self.time() if seconds is None else seconds)
@@ -69,7 +73,7 @@ class _Time:
         return _real.strftime(format, moment or self.localtime())
 
     def sleep(self, seconds: float) -> None:
-        _wait(seconds, _real.sleep if seconds >= 0 else lambda _: _real.sleep(seconds))
+        _wait("sleep", seconds, _real.sleep if seconds >= 0 else lambda _: _real.sleep(seconds))
 
 
 _time = _Time()
@@ -81,11 +85,11 @@ def _select_and_wait(selector: Any, timeout: float | None = None) -> Any:
     if timeout is not None and timeout <= 0:
         return _select(selector, 0)
     # The system call also rounds up to milliseconds.
-    return _wait(timeout and math.ceil(timeout * 1000) / 1000, lambda left: _select(selector, left))
+    return _wait("sleep", timeout and math.ceil(timeout * 1000) / 1000, lambda left: _select(selector, left))
 
 
 def _connect_and_wait(connection: socket.socket, address: Any) -> None:
-    _wait(None, lambda _: _connect(connection, address))
+    _wait("socket", None, lambda _: _connect(connection, address))
 
 
 def _run_in_place(loop: Any, executor: Any, func: Callable[..., Any], *args: Any) -> Any:
@@ -142,7 +146,7 @@ def _set_dates(undo: ExitStack) -> None:
 
 
 @contextmanager
-def patched(node: Memory, app: object, env: Mapping[str, str]) -> Iterator[None]:
+def patched(node: NodeState, app: object, env: Mapping[str, str]) -> Iterator[None]:
     """Makes the standard library behave as in a guest on this node."""
     with ExitStack() as undo:
         for name, value in env.items():

@@ -1,44 +1,51 @@
-"""Nodes in memory, for tests. They have the limits and errors of real ones, and their handlers have the grants of a policy. Values that a
-test names itself, such as `Counter("a")`, are those of the node that was made or called last."""
+"""Nodes for unit tests. They run in the numax program, which must be on the PATH or named by the variable NUMAX. The module runs in
+the test's process. Values that a test names itself, such as `Counter("a")`, are those of the node that was made or called last."""
 
 from __future__ import annotations
 
+import json
+import math
 import os
-import sys
-import threading
 import traceback
-import warnings
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from dataclasses import dataclass
 from functools import partial
-from typing import Any, TypeVar
+from pathlib import Path
+from typing import Any, Literal, TypeVar
 from urllib.parse import urlsplit
 
 from numax import events
-from numax._ids import Ids
-from numax._memory.declarations import checked_tables, default_policy, policy_tables, read_policy
-from numax._memory.file_response import with_file
-from numax._memory.grants import Grants
-from numax._memory.job_runner import JobRunner
-from numax._memory.job_runner import StoredJob as StoredJob
-from numax._memory.queues import checked_queues
-from numax._node import PRIVATE, Memory, peer
+from numax._client import Stopped
+from numax._node import NodeState, Session
 from numax._patches import patched
-from numax._scheduler import Stopped
-from numax._values import Data, Duration, Value, data
-from numax.http import SMALL, Repeated, Request, Response, by_name, respond, to_response
+from numax._values import Data, Duration, data
+from numax.http import SMALL, Repeated, Request, Response, by_name, header_lines, respond, to_response
+from numax.jobs import run_attempt
 
 T = TypeVar("T")
 
+_HANDLERS: dict[str, Callable[[Any], None]] = {
+    "changes": lambda event: events.change(event.changes),
+    "message": events.message,
+    "peer": events.peer,
+}
 
-def _grants_of(policy: str | os.PathLike[str] | None) -> Grants | None:
-    if policy is None:
-        return None
-    if sys.version_info < (3, 11):
-        warnings.warn(f"a test node needs Python 3.11 to read {policy}, so it does not enforce the grants", stacklevel=3)
-        return None
-    capabilities = read_policy(policy).get("capabilities")
-    return None if capabilities is None else Grants(capabilities)
+
+@dataclass(frozen=True)
+class StoredJob:
+    """A job of a test node."""
+
+    id: str
+    queue: str
+    key: str | None
+    payload: Any
+    state: Literal["waiting", "failed"]
+    attempts: int
+    """How many attempts have failed."""
+    due: float
+    """When it runs next, or when it failed, in seconds since 1970."""
+    error: str | None
+    """Why its last attempt failed."""
 
 
 class Node:
@@ -58,37 +65,37 @@ class Node:
         policy: str | os.PathLike[str] | None = None, tables: Mapping[str, Mapping[str, Any]] | None = None,
         queues: Mapping[str, Mapping[str, Any]] | None = None,
     ) -> None:
-        if policy is not None and queues is not None:
-            raise TypeError("pass a test node either policy or queues, not both")
-        if policy is not None and tables is not None:
-            raise TypeError("pass a test node either policy or tables, not both")
-        self._module, self._memory, self._env, self._max_body = module, Memory(), dict(env or {}), max_body
-        self._scheduler = self._memory.scheduler
-        if policy is None and tables is None and queues is None:
-            self._memory.policy = default_policy(module)
-        else:
-            self._memory.tables = checked_tables(tables or {}) if policy is None else policy_tables(policy)
-        self._grants = _grants_of(policy or self._memory.policy)
-        self._memory.queue_policy = policy or self._memory.policy
-        self._memory.queues = None if queues is None else checked_queues(queues)
-        self._jobs = JobRunner(self._memory, lambda f: self._turn(f, True, self._grants))
-        self._env = {name: value for name, value in self._env.items() if not self._grants or self._grants.can_read("env", name)}
-        self._memory.fetch = fetch and partial(self._fetch, fetch)
-        self.id = self._memory.id
+        sections = {"tables": tables, "queues": queues}
+        source = {name: json.dumps(section, default=dict) for name, section in sections.items() if section is not None}
+        if policy is not None and source:
+            raise TypeError(f"pass a test node either policy or {' and '.join(source)}, not both")
+        if not source and (file := policy or _default_policy(module)):
+            source = {"file": os.path.abspath(file)}
+        self._module = module
+        self._max_body = max_body
+        self._state = NodeState(source)
+        self._state.fetch = fetch and partial(_fetch, fetch)
+        self._env = {name: env[name] for name in self._state.request("env", names=list(env))} if env else {}
+        self._others: dict[int, Node] = {}
+        """The nodes that it was ever linked with, directly or through others."""
+        self.id = self._state.id
         """The node's id, as changes and messages name it."""
-        if self._grants:
-            self._handle(events.ask)
-        self._handle(getattr(module, "init", lambda: None))
+        self._turn("init", self._init)
 
     def http(self, method: str, target: str, body: Data = b"", headers: Mapping[str, str] | None = None) -> Response:
         """The module's answer to a request."""
         content = data(body, "the body")
-        if len(content) > self._max_body:
-            return Response("the request's body is too large\n", 413)
         lines = list((headers or {}).items())
         if len(content) > SMALL and "content-length" not in by_name(lines):
             lines.append(("content-length", str(len(content))))  # A streaming app cannot measure the body.
-        return self._turn(lambda: self._serve(Request(method, target, lines, self._chunks(content))), True, self._grants)
+        request = Request(method, target, lines, _chunks(content))
+        head = {"method": method, "path": request.path, "headers": _as_text(dict(lines)), "length": len(content)}
+        begun = self._begin("handler", request=head | {"max-body": self._max_body})
+        if begun.session is None:
+            return _response(begun.response)
+        response = self._call(Session(self._state, begun.session, True), partial(self._serve, request))
+        self._deliver()
+        return response
 
     def concurrently(self, count: int, f: Callable[[int], T]) -> list[T]:
         """Calls `f(0)` to `f(count - 1)` concurrently, and returns their results: `node.concurrently(3, lambda _: node.http(…))`.
@@ -96,46 +103,52 @@ class Node:
         Each request has its own turns and locks. They are interleaved in a fixed order that exposes races. Watchers, subscribers
         and linked nodes get the writes when all calls have returned.
         """
-        return self.turn(lambda: self._scheduler.run(count, f))
+        return self.turn(lambda: self._fork(count, f))
 
     def tick(self) -> None:
         """Calls every function that the clock calls, once."""
         for name in events._timers:
-            self._handle(events.tick, name)
+            self._turn("event", partial(events.tick, name))
 
     def run_jobs(self) -> int:
         """Runs every job that is due, also those that the handlers enqueue, and returns the number of attempts.
 
         Jobs never run by themselves. A handler's exception is logged and does not fail the test, so check `jobs()`.
         """
-        return self._jobs.run_due()
+        return self._run_jobs(None)
 
     def advance(self, duration: Duration) -> int:
         """Moves the clock forward by seconds or a `timedelta`, and stops it as `at` does. Returns the number of attempts.
 
         Each job, retry and occurrence of a schedule runs at its own due time.
         """
-        return self._jobs.advance(duration)
+        seconds = duration.total_seconds() if hasattr(duration, "total_seconds") else duration
+        if not 0 <= seconds < math.inf:
+            raise ValueError(f"advance() needs seconds or a timedelta that is not negative, not {duration}")
+        start = self._state.time()
+        self.at(start)
+        return self._run_jobs(round(start * 1000) + round(seconds * 1000))
 
     def jobs(self, queue: str | None = None) -> list[StoredJob]:
         """The waiting and failed jobs of all queues or of one, by due time. Occurrences are listed after `run_jobs` or `advance`."""
-        return self._jobs.jobs(queue)
+        listed = self._state.request("jobs", queue=queue)
+        return [StoredJob(**vars(job) | {"payload": json.loads(job.payload), "due": job.due / 1000}) for job in listed]
 
     def run(self) -> None:
         """Runs the module's command."""
-        self._turn(self._module.run, True, self._grants)
+        self._turn("handler", self._module.run)
 
     def turn(self, f: Callable[[], T]) -> T:
         """Does something there as one turn, which an exception takes back."""
-        return self._turn(f, True, None)
+        return self._turn("test", f)
 
     def shutdown(self) -> None:
         """Lets the module go."""
-        self._handle(getattr(self._module, "shutdown", lambda: None))
+        self._turn("event", getattr(self._module, "shutdown", lambda: None))
 
     def deny(self, *families: str) -> None:
         """Denies these families, such as "sets", or "locks"."""
-        self._memory.denied.update(families)
+        self._state.request("deny", grants=families)
 
     def at(self, time: float) -> None:
         """Stops the node's clock at this time, in seconds since 1970. Only a sleep of the module advances it.
@@ -143,118 +156,156 @@ class Node:
         The module reads this clock through `time`, `datetime` and `numax.id()`. It also decides which of two concurrent writes wins.
         Expiring values, windows, the receipts of `turn.once` and the `ttl` of claims follow it.
         """
-        if time < self._memory.time():
-            self._memory.ids = Ids()
-        self._memory.now = time
-        self._jobs.note_time()
+        self._state.set_time(time)
 
     def sync(self, other: Node) -> None:
         """Links two nodes: they exchange what they have, and from now on everything at once."""
-        for one, two in ((other, self), (self, other)):
-            if two not in one._memory.linked:
-                one._memory.linked.append(two)
-                one._memory.met[two.id] = two._memory
-                one._handle(events.peer, peer(two.id, "alive"))
-        other._take(self)
-        self._take(other)
+        self._state.client.request("link", nodes=[self._state.number, other._state.number])
+        cluster = {self._state.number: self, other._state.number: other, **self._others, **other._others}
+        for node in cluster.values():
+            node._others = cluster
+        self._deliver()
 
     def cut(self, other: Node) -> None:
         """Cuts them off from each other. All nodes that were ever linked are voters, so a lock or a claim without their majority
         is `Unavailable`."""
-        for one, two in ((other, self), (self, other)):
-            if two in one._memory.linked:
-                one._memory.linked.remove(two)
-                one._handle(events.peer, peer(two.id, "dead"))
+        self._state.client.request("cut", nodes=[self._state.number, other._state.number])
+        self._deliver()
+
+    def _init(self) -> None:
+        events.ask()
+        getattr(self._module, "init", lambda: None)()
 
     def _serve(self, request: Request) -> Response:
-        task = self._scheduler.task
-        task.client, task.live = "127.0.0.1", set() if request.method == "GET" else None
+        session = Session.here()
         try:
             response = respond(self._module.http, request)
-            task.live = None
-            if response.status >= 500:
-                self._scheduler.rollback()
-            self._scheduler.commit()
             parts = []
             try:
+                sent = session.request("respond", status=response.status, headers=_as_text(response.headers))
                 for part in response.parts():
-                    self._scheduler.commit()
+                    if not isinstance(response.body, bytes):
+                        session.call("turn.commit")
                     parts.append(part)
             finally:
                 response._close()
-            response.body = b"".join(parts)
-            return with_file(response, request, task.files)
-        except Stopped:
+        except Stopped as stopped:
             traceback.print_exc()
-            self._scheduler.abort()
-            return Response("internal error\n", 500)
-        finally:
-            task.client = task.live = None
-            task.files = {}
+            return _response(stopped.response)
+        response.body = b"".join(parts)
+        return response if sent is None else _response(sent, response.body)
 
-    def _chunks(self, body: bytes) -> Iterator[bytes]:
-        yield body[:SMALL]
-        if len(body) > SMALL:
-            self._scheduler.wait("reading the request's body")
-            yield body[SMALL:]
+    def _fork(self, count: int, f: Callable[[int], T]) -> list[T]:
+        session = Session.here()
 
-    def _fetch(self, server: Callable[[Request], Any], url: str, method: str, headers: list[tuple[str, bytes]], body: bytes) -> Response:
-        parts = urlsplit(url)
-        target = (parts.path or "/") + (parts.query and f"?{parts.query}")
-        request = Request(method, target, [(name, value.decode("latin-1")) for name, value in headers], [body])
-        request.scheme, request.host = parts.scheme, parts.netloc
+        def run(index: int) -> T:
+            Session.current = Session(self._state)
+            return self.turn(partial(f, index))
+
         try:
-            with self._bound_by(None):
-                response = to_response(server(request))
+            return self._state.client.fork(count, run)
         finally:
-            Memory.here = self._memory  # The server may be another node.
-        lines = by_name((name, line) for name in set(map(str.lower, response.headers)) for line in response.header_values(name))
-        return Response(b"".join(response.parts()), response.status, {name: Repeated.of(values) for name, values in lines.items()})
+            Session.current = session
 
-    def _handle(self, f: Callable[..., Any], *args: Any) -> None:
-        """A call of the long-lived instance, which does not hear of what it writes."""
-        self._turn(partial(f, *args), False, self._grants)
+    def _run_jobs(self, until_ms: int | None) -> int:
+        attempts = 0
+        while True:
+            due = self._state.request("job", until=until_ms)
+            if self._state.now is not None:
+                self._state.now = due.now / 1000
+            if due.job is not None:
+                self._call(Session(self._state, due.session, True), partial(_attempt, due.job), is_job=True)
+                attempts += 1
+            if not self._deliver() and due.job is None:
+                return attempts
 
-    def _visible(self, changes: list[Any]) -> list[Any]:
-        return [change for change in changes if not self._grants or self._grants.can_read(change.family, change.key)]
-
-    def _take(self, other: Node) -> None:
-        self.turn(lambda: self._memory.merge([write for write in other._memory.log if write.family not in PRIVATE]))
-
-    @contextmanager
-    def _bound_by(self, grants: Grants | None) -> Iterator[None]:
-        task = self._scheduler.task
-        outer, task.grants = task.grants, grants
-        try:
-            yield
-        finally:
-            task.grants = outer
-
-    def _turn(self, f: Callable[[], T], heard: bool, grants: Grants | None) -> T:
-        """Runs `f`, and then what hears of its doings."""
-        memory = Memory.here = self._memory
-        if not self._scheduler.is_concurrent:
-            self._scheduler.task.thread = threading.get_ident()
-            self._scheduler.commit()
-        memory.calls += 1
-        try:
-            with patched(memory, self._module, self._env), self._bound_by(grants):
-                result = f()
-        except BaseException:
-            self._scheduler.abort()
-            raise
-        finally:
-            memory.calls -= 1
-        self._scheduler.commit()
-        if self._scheduler.is_concurrent:
-            return result
-        news, memory.told = memory.log[memory.told :], len(memory.log)
-        if news and heard:
-            self._handle(events.change, self._visible(memory.changes(news)))
-        for node in memory.linked if news else ():
-            node._take(self)
-        for sent in (write for write in news if write.family == "messaging"):
-            for node in (self, *memory.linked):
-                node._handle(events.message, events.Message(sent.key, Value(sent.value), self.id))
-        Memory.here = memory
+    def _turn(self, kind: str, f: Callable[[], T]) -> T:
+        """Runs `f` in a new session, and then the handlers that hear of what it did."""
+        result = self._call(Session(self._state, self._begin(kind).session, kind != "test"), f)
+        self._deliver()
         return result
+
+    def _begin(self, kind: str, **fields: object) -> Any:
+        # A call inside a turn of the test sees what that turn has written.
+        if (outer := Session.current) and not outer.is_own:
+            outer.call("turn.commit")
+        return self._state.request("begin", kind=kind, **fields)
+
+    def _call(self, session: Session, f: Callable[[], T], is_job: bool = False) -> T:
+        """Runs `f` in this session, and ends it. An exception rolls its last turn back."""
+        outer = Session.current
+        Session.current = session
+        ending: dict[str, object] = {"failed": True}
+        try:
+            with patched(self._state, self._module, self._env):
+                result = f()
+            ending = {"outcome": result} if is_job else {}
+            return result
+        finally:
+            try:
+                session.request("end", **ending)
+            finally:
+                Session.current = outer if outer and not outer.is_own else Session(self._state)
+
+    def _deliver(self) -> bool:
+        """Calls the handlers of all changes, messages and members that wait on the linked nodes. Returns whether there were any."""
+        has_delivered = False
+        while due := self._state.request("event"):
+            node = self._others.get(due.node, self)
+            node._call(Session(node._state, due.session, True), partial(_HANDLERS[due.event.tag], due.event.value))
+            has_delivered = True
+        if Session.current is None or Session.current.is_own:
+            Session.current = Session(self._state)
+        return has_delivered
+
+
+def _default_policy(module: object) -> Path | None:
+    """`policy.toml` beside the module, or in the working directory."""
+    folders = (Path(getattr(module, "__file__", None) or ".").parent, Path.cwd())
+    return next((folder / "policy.toml" for folder in folders if (folder / "policy.toml").is_file()), None)
+
+
+def _chunks(body: bytes) -> Iterator[bytes]:
+    yield body[:SMALL]
+    if len(body) > SMALL:
+        Session.here().request("wait", reason="body")
+        yield body[SMALL:]
+
+
+def _as_text(headers: Mapping[str, str | list[str]]) -> list[tuple[str, str]]:
+    return [(name, str(line)) for name, value in headers.items() for line in header_lines(value)]
+
+
+def _joined(lines: list[tuple[str, str]]) -> dict[str, str]:
+    return {name: Repeated.of(values) for name, values in by_name(lines).items()}
+
+
+def _response(sent: Any, body: bytes = b"") -> Response:
+    """A response of the node. It has no body of its own if it passes on the handler's."""
+    return Response(body if sent.body is None else sent.body, sent.status, _joined(sent.headers))
+
+
+def _attempt(job: Any) -> object:
+    """Runs the handler of a job. The node knows the outcome of one that it has stopped."""
+    try:
+        kind, delay_ms, reason = run_attempt(job.queue, job.id, job.payload, job.attempt)
+    except Stopped:
+        traceback.print_exc()
+        return None
+    return {"tag": kind, "val": delay_ms if kind == "later" else reason}
+
+
+def _fetch(
+    server: Callable[[Request], Any], caller: Session, url: str, method: str, headers: list[tuple[str, bytes]], body: bytes
+) -> Response:
+    parts = urlsplit(url)
+    target = (parts.path or "/") + (parts.query and f"?{parts.query}")
+    request = Request(method, target, [(name, value.decode("latin-1")) for name, value in headers], [body])
+    request.scheme = parts.scheme
+    request.host = parts.netloc
+    Session.current = Session(caller.node)  # The server is the test's own code.
+    try:
+        response = to_response(server(request))
+        return Response(b"".join(response.parts()), response.status, _joined(_as_text(response.headers)))
+    finally:
+        Session.current = caller

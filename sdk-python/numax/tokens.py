@@ -108,7 +108,7 @@ def _check_signature(header: dict[str, Any], signed: bytes, signature: bytes, ke
     _, _, scheme, digest, identifier = _ALGORITHMS[algorithm]
     for key in fitting:
         try:
-            if call(_host.crypto.verify, _host.crypto.Scheme(scheme, digest), _public_key(key, identifier), signed, signature):
+            if call(_host.crypto.verify, _host.crypto.Scheme(name=scheme, hash=digest), _public_key(key, identifier), signed, signature):
                 return
         except ValueError as error:
             detail = error.detail if isinstance(error, Invalid) else error

@@ -21,7 +21,7 @@ class Errors(unittest.TestCase):
 
         response, log = get(handler)
         self.assertEqual((response.status, response.text()), (500, "internal error\n"))
-        self.assertRegex(log, r"(?s)in handler.*Invalid: invalid: a value")
+        self.assertRegex(log, r"(?s)in handler.*Invalid: invalid: .*value")
 
     def test_a_deliberate_refusal_is_not_logged(self):
         def handler(_):

@@ -58,17 +58,22 @@ class Grants(unittest.TestCase):
         self.assertEqual(self.handle(lambda: list(Maps("").keys())), ["note:1"])
         self.assertEqual(self.handle(lambda: (os.getenv("SHOP_A"), os.getenv("OTHER"))), ("1", None))
 
+    def test_a_policy_is_checked_as_on_a_real_node(self):
+        self.assertEqual(Node(SimpleNamespace(http=lambda _: "hello"), policy=self.policy).http("GET", "/").status, 403)
+        self.policy.write_text("[capabilities]\nmap = ['*']")
+        self.assertRaisesRegex(ValueError, "policy.toml:2", Node, None, policy=self.policy)
+
     def test_a_timer_needs_time(self):
         numax.every(1, print)
         self.assertRaisesRegex(Denied, "time = true", self.handle, print)
 
     def test_a_double_quoted_string_is_a_name(self):
-        Node(None)
+        Node(None, tables={"notes": {"maps": "note:*"}})
         self.assertRaisesRegex(Invalid, "no such column", sql, 'SELECT "confirmed"')
         self.assertEqual(sql("""SELECT "a""b" FROM (SELECT '"x"' AS "a""b")"""), [{'a"b': '"x"'}])
 
     def test_a_query_cannot_read_the_clock(self):
-        Node(None)
+        Node(None, tables={"notes": {"maps": "note:*"}})
         for query in (["SELECT date(?)", "Now"], ["SELECT strftime('%s')"], ["SELECT time( )"], ["SELECT unixepoch('subsec')"]):
             self.assertRaisesRegex(Invalid, "cannot read the clock", sql, *query)
         self.assertEqual(sql("SELECT ? AS a, date(?) AS b", "now", "2030-01-02"), [{"a": "now", "b": "2030-01-02"}])

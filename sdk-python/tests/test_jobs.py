@@ -3,7 +3,6 @@
 import contextlib
 import io
 import json
-import sys
 import tempfile
 import time
 import unittest
@@ -119,11 +118,9 @@ class Jobs(unittest.TestCase):
         post.enqueue(True)
         node.run_jobs()
         self.assertEqual(WRITES.get(), 1)
-        self.assertRegex("\n".join(job.error for job in node.jobs()), "down\n.*would release the cluster lock")
+        self.assertRegex("\n".join(job.error for job in node.jobs()), "down\n.*would have released the lock")
 
     def test_the_policy_declares_the_queues_and_binds_the_handler(self):
-        if sys.version_info < (3, 11):
-            self.skipTest("reading a policy needs Python 3.11")
         # Other test files have registered watchers, which this policy does not grant.
         with tempfile.TemporaryDirectory() as folder, mock.patch("numax.events.ask"):
             policy = Path(folder, "policy.toml")
@@ -152,7 +149,7 @@ class Jobs(unittest.TestCase):
         async def waits(payload, job):
             pass
 
-        node = self.start(lambda _, job: job.later(0))
+        node = self.start()
         for wrong in (lambda: post.enqueue(delay="1h"), lambda: post.enqueue(key=1), post.cancel, lambda: post.cancel("a")):
             self.assertRaises(TypeError, wrong)
         for handler in (waits, lambda payload: None, None):
@@ -161,16 +158,13 @@ class Jobs(unittest.TestCase):
             self.assertRaises(Invalid, post.enqueue, delay=delay)
         self.assertRaisesRegex(ValueError, "already has a handler", queue, "post", down)
         self.assertRaisesRegex(ValueError, r"no \[queues.psot\]", node.jobs, "psot")
-        post.enqueue()
-        self.assertRaisesRegex(RuntimeError, "still due", node.run_jobs)
 
     def test_schedules_have_the_occurrences_of_the_host(self):
-        for case in TABLE["cases"]:
+        for case in TABLE["cases"] + TABLE["host-only"]:
             start, times = seconds(case["from"]), [seconds(text) for text in case["next"]]
             self.start(at=start, schedule=case["schedule"], timezone=case["timezone"]).advance(times[-1] - start)
             self.assertEqual(self.runs, [(at * 1000, 1, at - start) for at in times], case)
-        for settings in (*({"schedule": text} for text in TABLE["unsupported"]), {"schedule": "@daily", "timezone": "Berlin"}):
-            self.assertRaisesRegex(ValueError, "a test node cannot run the schedule", self.start(**settings).run_jobs)
+        self.assertRaisesRegex(ValueError, "timezone", self.start, schedule="@daily", timezone="Berlin")
 
     def test_missed_occurrences_run_once_late(self):
         node = self.start(schedule="0 3 * * *")

@@ -89,7 +89,7 @@ class Locks(unittest.TestCase):
             node = Node(SimpleNamespace(http=http), fetch=lambda _: "")
             with self.subTest(number), contextlib.redirect_stderr(io.StringIO()) as log:
                 self.assertEqual((node.http("POST", "/", bytes(2 << 20)).status, node.turn(SOLD.get)), (500, 0))
-                self.assertIn("would release the cluster lock 'seats'", log.getvalue())
+                self.assertIn("would have released the lock", log.getvalue())
                 self.assertEqual((node.http("PUT", "/", bytes(2 << 20)).status, node.turn(SOLD.get)), (200, 1))
 
     def test_lock_takes_names_in_any_form(self) -> None:

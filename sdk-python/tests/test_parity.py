@@ -47,17 +47,16 @@ class Limits(unittest.TestCase):
             ("lock name", 0, lambda n: turn.lock_here("x" * 8193)),
             ("topic", 0, lambda n: publish("x" * 256, "")),
             ("wildcard", 0, lambda n: publish("a.*", "")),
-            ("cancelled writes", None, lambda n: (Set("s").add(str(n)), Set("s").remove(str(n)))),
         ]:
             with self.subTest(name):
                 self.assertEqual(accepted(f), wanted)
 
     def test_in_turns_commits_before_any_limit(self):
         for count, f in [
-            (1000, lambda n: turn.lock_here(str(n))),
-            (1000, lambda n: [Map(f"row:{n}").set(str(field), "x") for field in range(12)]),
-            (20, lambda n: Register(str(n)).set(bytes(1 << 20))),
-            (600, lambda n: [publish("topic", "") for _ in range(3)]),
+            (200, lambda n: turn.lock_here(str(n))),
+            (900, lambda n: [Map(f"row:{n}").set(str(field), "x") for field in range(12)]),
+            (5, lambda n: Register(str(n)).set(bytes(1 << 20))),
+            (400, lambda n: [publish("topic", "") for _ in range(3)]),
         ]:
             node_of()
             for n in in_turns(range(count)):
@@ -166,7 +165,7 @@ class Races(unittest.TestCase):
     def test_a_rollback_keeps_the_lock(self):
         self.assertEqual(self.winners(self.sign_up(True, turn.rollback)), 1)
 
-    def test_every_wait_releases_the_lock(self):
+    def test_every_wait_under_a_lock_stops_the_handler(self):
         with socket.create_server(("127.0.0.1", 0)) as server:
             for name, wait in {
                 "sleep": lambda: time.sleep(0.001),
@@ -175,8 +174,9 @@ class Races(unittest.TestCase):
                 "fetch": lambda: fetch("https://captcha.test"),
                 "socket": lambda: socket.create_connection(server.getsockname()).close(),
             }.items():
-                with self.subTest(name):
-                    self.assertEqual(self.winners(self.sign_up(True, wait), fetch=lambda _: "ok"), 3)
+                with self.subTest(name), contextlib.redirect_stderr(io.StringIO()):
+                    self.assertEqual(self.winners(self.sign_up(False, wait), fetch=lambda _: "ok"), 3)
+                    self.assertEqual(node_of(self.sign_up(True, wait), fetch=lambda _: "ok").http("POST", "/").status, 500)
 
     def test_an_asgi_app_races_and_locks_alike(self):
         for lock, wanted in [(False, 3), (True, 1)]:

@@ -1,6 +1,5 @@
 """Queries on test nodes, beyond wit/calls.json."""
 
-import re
 import tempfile
 import unittest
 from pathlib import Path
@@ -8,23 +7,32 @@ from types import SimpleNamespace
 from unittest import mock
 
 from numax import Invalid, Json, Map, Quota, follow, sql, turn
-from numax._memory.statement import FUNCTIONS
 from numax.test import Node
 
 TABLES = {"notes": {"maps": "note:*", "columns": {"title": "text", "tags": "json"}, "each": ["tags"]}}
 
+POLICY = """
+[capabilities]
+maps = ["o:*"]
+[tables.order]
+maps = "o:*"
+columns = { n = "integer" }
+"""
+
 
 class Queries(unittest.TestCase):
+    def setUp(self) -> None:
+        # Other test files have registered handlers, which the policy does not grant.
+        self.enterContext(mock.patch("numax.events.ask"))
+
     def test_parameters(self) -> None:
-        Node(None)
+        Node(None, tables=TABLES)
         self.assertEqual(sql("SELECT :a AS a, :b AS b, :a AS c", True, bytearray(b"x")), [{"a": 1, "b": b"x", "c": 1}])
         self.assertEqual(sql("SELECT typeof(?) AS kind", 1.0), [{"kind": "real"}])
         self.assertRaises(Invalid, sql, "SELECT ?", 2**63)
         self.assertRaisesRegex(TypeError, "argument of its own", sql, "SELECT ?", (1,))
 
     def test_a_query_may_call_the_functions_that_the_host_allows_and_read_no_internal_table(self) -> None:
-        host = Path(__file__, "../../../host/data/sql/src/guard.rs").resolve().read_text()
-        self.assertEqual(FUNCTIONS, re.findall('const FUNCTIONS: &str = "([^"]*)"', host)[0].split())
         Node(None, tables=TABLES)
         self.assertRaisesRegex(Invalid, "cannot call random", sql, "SELECT id FROM notes ORDER BY RANDOM()")
         self.assertRaises(Invalid, sql, "SELECT name FROM sqlite_master")
@@ -39,7 +47,7 @@ class Queries(unittest.TestCase):
             self.assertEqual(len(rows), text in found, ascii(text))
 
     def test_a_row_loses_no_column(self) -> None:
-        Node(None)
+        Node(None, tables=TABLES)
         self.assertRaisesRegex(Invalid, "two columns named 'id'", sql, "SELECT 0 AS a, 1 AS id, 2 AS id")
 
     def test_a_query_after_an_uncommitted_write_says_to_commit(self) -> None:
@@ -70,14 +78,16 @@ class Queries(unittest.TestCase):
             self.assertEqual([node.http("GET", path).status for path in ("/title", "/missing")], [204, 500])
 
     def test_an_endless_query_is_stopped(self) -> None:
-        Node(None)
-        with mock.patch("numax._memory.sql.MAX_STEPS", 100_000):
-            self.assertRaises(Quota, sql, "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n")
+        app = SimpleNamespace(run=lambda: sql("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n"))
+        with tempfile.TemporaryDirectory() as folder:
+            policy = Path(folder, "policy.toml")
+            policy.write_text(f"{POLICY}[quotas]\ncpu_ms_per_run = 50\n")
+            self.assertRaises(Quota, Node(app, policy=policy).run)
 
     def test_tables_come_from_a_policy(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
             policy = Path(folder, "policy.toml")
-            policy.write_text('version = 1\n[tables.order]\nmaps = "o:*"\ncolumns = { n = "integer" }\n')
+            policy.write_text(POLICY)
             for module, options in ((None, {"policy": policy}), (SimpleNamespace(__file__=f"{folder}/app.py"), {})):
                 Node(module, **options)
                 Map("o:1")["n"] = "2"
@@ -85,6 +95,6 @@ class Queries(unittest.TestCase):
 
     def test_a_wrong_declaration_is_refused(self) -> None:
         for table in ({}, {"maps": "a", "sets": "a"}, {"maps": "a", "columns": {'a"': "text"}}, {"maps": "a", "each": ["id"]}):
-            self.assertRaisesRegex(ValueError, "the table 't' is not valid", Node, None, tables={"t": table})
+            self.assertRaisesRegex(ValueError, "the options of the test node", Node, None, tables={"t": table})
         Node(None, tables={})
         self.assertRaisesRegex(Invalid, "has no tables", sql, "SELECT id FROM notes")

@@ -50,7 +50,7 @@ class Tokens(unittest.TestCase):
 
     def test_wrong_arguments_are_not_the_fault_of_the_client(self):
         token = TOKENS["RS256"]
-        self.assertRaisesRegex(ValueError, "2,048", outcome, token, {"kty": "RSA", "n": "AQAB", "e": "AQAB"})
+        self.assertRaisesRegex(ValueError, "2048", outcome, token, {"kty": "RSA", "n": "AQAB", "e": "AQAB"})
         self.assertRaisesRegex(ValueError, "no text in `n`", outcome, token, {"kty": "RSA"})
         self.assertRaisesRegex(TypeError, "keys must be", outcome, token, {"error": "not found"})
         self.assertRaisesRegex(TypeError, "audience", outcome, token, audience=None)

@@ -56,9 +56,9 @@ fn only_a_majority_locks_and_claims_and_the_others_catch_up() {
     host.call(a, "counters.increment", json!(["sold", 1]));
 
     host.ok(json!({ "op": "link", "nodes": [b, c] }));
+    assert_eq!(host.call(c, "claims.claim", json!(["name", "eve", null])), false);
     host.call(c, "turn.lock", json!([["seats"]]));
     assert_eq!(host.call(c, "counters.get", json!(["sold"])), int(1));
-    assert_eq!(host.call(c, "claims.claim", json!(["name", "eve", null])), false);
 }
 
 #[test]
