@@ -2,13 +2,9 @@
 
 package fetch
 
-import (
-	"net/http"
+import "net/http"
 
-	"numax.dev/sdk/internal/memory"
-)
-
+// RoundTrip uses the transport that a test node watches.
 func (transport) RoundTrip(request *http.Request) (*http.Response, error) {
-	memory.Here.CommitPoint("an outbound request")
 	return http.DefaultTransport.RoundTrip(request)
 }

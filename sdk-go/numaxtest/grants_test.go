@@ -22,6 +22,7 @@ maps = { read = ["note:*"], write = ["note:own", "log:*"] }
 claims = { write = ["name:*"] }
 messaging.publish = ["orders.*"]
 network.outbound = ["https://*.example.com"]
+network.serve = true
 time = true`
 
 type emptyServer struct{}

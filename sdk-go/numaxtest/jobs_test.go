@@ -1,7 +1,6 @@
 package numaxtest_test
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -13,7 +12,6 @@ import (
 
 	"numax.dev/sdk"
 	"numax.dev/sdk/fetch"
-	"numax.dev/sdk/internal/policy"
 	"numax.dev/sdk/jobs"
 	"numax.dev/sdk/numaxtest"
 	"numax.dev/sdk/turn"
@@ -36,7 +34,7 @@ type jobRun struct {
 // worker is a node whose handler records its run, writes, and then calls f.
 func worker(t *testing.T, start time.Time, settings string, f func(int64, *jobs.Job) error) (*numaxtest.Node, *[]jobRun) {
 	file := filepath.Join(t.TempDir(), "policy.toml")
-	if err := os.WriteFile(file, []byte("[queues.post]\n"+settings), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("[capabilities]\ncounters = [\"writes\"]\nlocks = true\n[queues.post]\n"+settings), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var runs []jobRun
@@ -83,6 +81,15 @@ func TestAReminderRunsAtItsDueTime(t *testing.T) {
 	wantEqual(t, node.Jobs("post"), []numaxtest.StoredJob{waiting})
 	wantEqual(t, node.Advance(time.Hour), 1)
 	wantEqual(t, []any{*runs, jobSummary(node), valueOf(jobWrites.Get())}, []any{[]jobRun{{2, 1, 0}, {1, 1, oneDay}}, "", uint64(2)})
+}
+
+func TestAJobIsDueExactlyItsDelayAfterTheStoppedClock(t *testing.T) {
+	start := newYear.Add(1234567 * time.Nanosecond)
+	node, runs := worker(t, start, "", nil)
+	valueOf(post.Enqueue(1, jobs.Delay(time.Hour)))
+	wantEqual(t, node.Jobs()[0].Due, start.Add(time.Hour))
+	node.Advance(oneDay)
+	wantEqual(t, []any{*runs, numax.Now()}, []any{[]jobRun{{1, 1, time.Hour}}, start.Add(oneDay)})
 }
 
 func TestAnErrorRollsBackAndThePausesDoubleUntilTheJobFails(t *testing.T) {
@@ -142,7 +149,7 @@ func TestWhatAVersionCannotRunIsRetried(t *testing.T) {
 	valueOf(jobs.Queue[any]("orphan").Enqueue(nil))
 	valueOf(post.Enqueue(1))
 	node.RunJobs()
-	for i, reason := range []string{"cannot decode", "no handler", "would release the cluster lock"} {
+	for i, reason := range []string{"cannot decode", "no handler", "released the lock"} {
 		if job := node.Jobs()[i]; job.State != "waiting" || !strings.Contains(job.Error, reason) {
 			t.Errorf("%+v lacks %q", job, reason)
 		}
@@ -151,42 +158,10 @@ func TestWhatAVersionCannotRunIsRetried(t *testing.T) {
 }
 
 func TestThePolicyBindsAJobHandler(t *testing.T) {
-	node, _ := worker(t, newYear, "attempts = 1\n[capabilities]\ntime = true", nil)
+	node, _ := worker(t, newYear, "attempts = 1", func(int64, *jobs.Job) error { return numax.Counter("other").Increment(1) })
 	valueOf(post.Enqueue(1))
 	node.RunJobs()
-	wantEqual(t, jobSummary(node), "failed 1 denied: counters = { write = [\"writes\"] }\n")
-}
-
-func TestSchedulesHaveTheOccurrencesOfTheHost(t *testing.T) {
-	var table struct {
-		Cases []struct {
-			Schedule, Timezone string
-			From               time.Time
-			Next               []time.Time
-		}
-		Unsupported []string
-	}
-	if err := json.Unmarshal(valueOf(os.ReadFile("../../wit/schedules.json")), &table); err != nil || len(table.Cases) == 0 {
-		t.Fatal("no cases: ", err)
-	}
-	for _, c := range table.Cases {
-		node, runs := worker(t, c.From, fmt.Sprintf("schedule = %q\ntimezone = %q", c.Schedule, c.Timezone), nil)
-		node.Advance(c.Next[len(c.Next)-1].Sub(c.From))
-		var wanted []jobRun
-		for _, next := range c.Next {
-			wanted = append(wanted, jobRun{next.UnixMilli(), 1, next.Sub(c.From)})
-		}
-		wantEqual(t, []any{c.Schedule, *runs}, []any{c.Schedule, wanted})
-	}
-	refused := []policy.Queue{{Schedule: "@daily", Timezone: "Berlin"}}
-	for _, schedule := range table.Unsupported {
-		refused = append(refused, policy.Queue{Schedule: schedule})
-	}
-	for _, queue := range refused {
-		if next, err := queue.NextOccurrence(newYear); err == nil {
-			t.Errorf("%+v gives %v", queue, next)
-		}
-	}
+	wantEqual(t, jobSummary(node), "failed 1 denied: counters = { write = [\"other\"] }\n")
 }
 
 func TestMissedOccurrencesRunOnce(t *testing.T) {

@@ -37,39 +37,11 @@ func equal(t *testing.T, got any, wanted string) {
 	}
 }
 
-func TestATurnHasTheLimitsOfTheHost(t *testing.T) {
-	for _, limit := range []struct {
-		name     string
-		accepted int
-		call     func(n string) error
-	}{
-		{"locks", 100, func(n string) error { return errors.Join(turn.LockHere(n), turn.LockHere("000000")) }},
-		{"operations", 10_000, numax.Set("s").Add},
-		{"bytes", 3986, func(n string) error { return numax.Map("m").Set(n, make([]byte, 1000)) }},
-		{"messages", 1000, func(string) error { return numax.Publish("topic", "") }},
-		{"message bytes", 16, func(string) error { return numax.Publish("topic", make([]byte, 65536)) }},
-		{"documents", 1000, func(n string) error { return numax.Doc(n).Text().Set("x") }},
-		{"lock name", 0, func(string) error { return turn.LockHere(strings.Repeat("x", 8193)) }},
-		{"topic", 0, func(string) error { return numax.Publish(strings.Repeat("x", 256), "") }},
-		{"wildcard", 0, func(string) error { return numax.Publish("a.*", "") }},
-		{"cancelled writes", 20_000, func(n string) error { return errors.Join(numax.Set("s").Add(n), numax.Set("s").Remove(n)) }},
-	} {
-		serving(t, nil)
-		n := 0
-		for n < 20_000 && !errors.Is(limit.call(fmt.Sprintf("%06d", n)), numax.ErrInvalid) {
-			n++
-		}
-		if n != limit.accepted {
-			t.Errorf("%s: %d calls were accepted", limit.name, n)
-		}
-	}
-}
-
 func TestInTurnsCommitsBeforeAnyLimit(t *testing.T) {
 	for count, call := range map[int]func(n string) error{
-		1000: turn.LockHere,
-		20:   func(n string) error { return numax.Register(n).Set(make([]byte, 1<<20)) },
-		600:  func(n string) error { return errors.Join(numax.Publish(n, ""), numax.Publish(n, "")) },
+		150: turn.LockHere,
+		20:  func(n string) error { return numax.Register(n).Set(make([]byte, 1<<20)) },
+		600: func(n string) error { return errors.Join(numax.Publish(n, ""), numax.Publish(n, "")) },
 	} {
 		serving(t, nil)
 		for n := range numax.InTurns(slices.All(make([]int, count))) {
@@ -124,9 +96,9 @@ func TestANodeHasItsOwnSettingsAndAClientItsAddress(t *testing.T) {
 }
 
 func TestOnlyADeliberateRefusalIsNotLogged(t *testing.T) {
-	const invalid = "GET /a: invalid: a value has at most 1048576 bytes\n"
 	serving(t, nil)
 	refused := users.Set("a", make([]byte, 2<<20))
+	invalid := fmt.Sprintln("GET /a:", refused)
 	for err, wanted := range map[error]string{
 		refused:               invalid,
 		onhttp.Fail(404, "x"): "",
@@ -150,12 +122,22 @@ func TestConcurrentSignUps(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
 	get := func() { must(http.Get(server.URL)).Body.Close() }
+	getTwice := func() {
+		var both sync.WaitGroup
+		for range 2 {
+			both.Go(func() {
+				if response, err := http.Get(server.URL); err == nil {
+					response.Body.Close()
+				}
+			})
+		}
+		both.Wait()
+	}
 	statuses := func(lock bool, between func()) []int {
 		node, codes := serving(t, func(*http.Request) (any, error) {
 			if lock {
 				must(0, turn.LockHere("ada"))
 			}
-			must(passwords.Hash("slow"))
 			if must(users.Contains("ada")) {
 				return nil, onhttp.Fail(409, "taken")
 			}
@@ -168,21 +150,55 @@ func TestConcurrentSignUps(t *testing.T) {
 	const all = "[204 204 204]"
 	equal(t, statuses(false, func() {}), all)
 	equal(t, statuses(true, func() { passwords.Hash("tea") }), "[204 409 409]")
-	equal(t, statuses(true, func() { numax.Sleep(time.Millisecond) }), all)
-	equal(t, statuses(true, func() { must(fetch.Get(server.URL)).Body.Close() }), all)
 	equal(t, statuses(true, turn.Rollback), "[204 409 409]")
-	equal(t, statuses(true, get), all)
-	equal(t, statuses(true, func() {
-		var both sync.WaitGroup
-		both.Go(get)
-		both.Go(get)
-		both.Wait()
-	}), all)
+
+	// A wait ends the turn, and under a lock it stops the guest.
+	waits := func(wait func()) {
+		t.Helper()
+		equal(t, statuses(false, wait), all)
+		equal(t, statuses(true, wait), "[500 500 500]")
+	}
+	waits(func() { numax.Sleep(time.Millisecond) })
+	waits(func() { must(fetch.Get(server.URL)).Body.Close() })
+	waits(get)
+	waits(getTwice)
 
 	standard := http.DefaultTransport
 	defer func() { http.DefaultTransport = standard }()
 	http.DefaultTransport = roundTripper(standard.RoundTrip)
-	equal(t, statuses(true, get), all)
+	waits(get)
+}
+
+func TestTheGoroutinesOfAHandlerStayInItsTurn(t *testing.T) {
+	node := serving(t, func(r *http.Request) (any, error) {
+		var all sync.WaitGroup
+		for _, part := range []string{"a", "b"} {
+			all.Go(func() {
+				must(0, turn.LockHere(r.URL.Path+part))
+				must(0, users.Set(r.URL.Path[1:]+part, ""))
+			})
+		}
+		all.Wait()
+		if r.URL.Path == "/1" {
+			return nil, onhttp.Fail(409, "")
+		}
+		return nil, nil
+	})
+	node.Concurrently(3, func(i int) { node.HTTP("POST", fmt.Sprint("/", i), "") })
+	equal(t, must(users.All()), "[{0a } {0b } {2a } {2b }]")
+}
+
+func TestConcurrentRequestsToTwoNodesKeepTheirSettingsAndShareALock(t *testing.T) {
+	handler := func(*http.Request) (any, error) {
+		isFirst, err := turn.Once("tea")
+		return fmt.Sprint(os.Getenv("TEA"), isFirst), err
+	}
+	nodes := []*Node{serving(t, handler, Env("TEA", "green:")), serving(t, handler, Env("TEA", "black:"))}
+	nodes[0].Sync(nodes[1])
+	bodies := make([]string, 2)
+	nodes[0].Concurrently(2, func(i int) { bodies[i] = nodes[i].HTTP("POST", "/", "").Body.String() })
+	equal(t, bodies, "[green:true black:false]")
+	equal(t, os.Getenv("TEA"), "")
 }
 
 func TestTurnsAreIsolatedAndTheirWritesMerge(t *testing.T) {

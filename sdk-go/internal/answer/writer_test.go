@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"numax.dev/sdk"
-	_ "numax.dev/sdk/internal/memory"
+	_ "numax.dev/sdk/internal/testhost"
 )
 
 // memory is a sink that keeps the answer.

@@ -156,7 +156,7 @@ fn a_mistake_in_a_table_fails_the_test() {
 }
 
 #[test]
-fn the_test_nodes_of_rust_and_go_allow_the_functions_of_the_host() {
+fn the_test_node_allows_the_functions_of_the_host() {
     fn listed<'s>(source: &'s str, start: &str) -> BTreeSet<&'s str> {
         let (_, rest) = source.split_once(start).unwrap();
         rest.split(['"', '`']).nth(1).unwrap().split_whitespace().collect()
@@ -164,10 +164,6 @@ fn the_test_nodes_of_rust_and_go_allow_the_functions_of_the_host() {
     let host = listed(include_str!("../../../host/data/sql/src/guard.rs"), "const FUNCTIONS:");
     assert!(host.contains("count"));
     assert_eq!(listed(include_str!("../../src/memory/sql/guard.rs"), "const FUNCTIONS:"), host);
-    assert_eq!(
-        listed(include_str!("../../../sdk-go/internal/memory/sql_guard.go"), "const sqlFunctions"),
-        host
-    );
 }
 
 #[test]

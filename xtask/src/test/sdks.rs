@@ -6,12 +6,12 @@ use crate::shell;
 use crate::tier::Tier;
 use anyhow::Result;
 
-/// The language, the name and the arguments of each suite. Go names a skipped test only with `-v`.
-const SUITES: [(Language, &str, &str); 6] = [
+/// The language, the name and the arguments of each suite. Go names a skipped test only with `-v`, and its cache of
+/// results does not notice a new program.
+const SUITES: [(Language, &str, &str); 5] = [
     (Language::Rust, "sdk-rust", "test --all-features --manifest-path sdk-rust/Cargo.toml"),
-    (Language::Go, "sdk-go", "test -C sdk-go -v ./..."),
-    (Language::Go, "sdk-go-sqlite", "test -C sdk-go/tests/sqlite -v -tags sqlite_fts5"),
-    (Language::Go, "visits-go", "test -C examples/visits-go -v ./..."),
+    (Language::Go, "sdk-go", "test -C sdk-go -v -count=1 ./..."),
+    (Language::Go, "visits-go", "test -C examples/visits-go -v -count=1 ./..."),
     (Language::JavaScript, "sdk-js", "--prefix sdk-js test"),
     (Language::Python, "sdk-python", "-m unittest discover -q -s sdk-python/tests -t sdk-python"),
 ];
@@ -34,10 +34,6 @@ pub fn run(languages: &[Language], tier: &mut Tier, width: u8) -> Result<()> {
             Language::JavaScript => shell::program("npm"),
             Language::Python => shell::program("python3"),
         };
-        if name == "sdk-go-sqlite" {
-            // Optimising SQLite would take far longer than the tests.
-            command.env("CGO_CFLAGS", "-O0");
-        }
         command.args(arguments.split(' ')).env("NUMAX", &numax);
         // New files in the SDK would make cargo build the program again.
         command.env("PYTHONDONTWRITEBYTECODE", "1");

@@ -1,5 +1,5 @@
 //! Divides the Go bindings of an interface of numax, so that a node in memory can stand in for the host: types are for every
-//! machine, and functions call the host in WebAssembly, elsewhere the fields of `Memory`, which `internal/memory` of the SDK
+//! machine, and functions call the host in WebAssembly, elsewhere the fields of `Memory`, which `internal/testhost` of the SDK
 //! sets. Those that can fail take Go's form, a value and an `error`, by the help of `internal/call`.
 
 use std::mem::take;

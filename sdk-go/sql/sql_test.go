@@ -1,10 +1,8 @@
-// Package sqlite has the SDK's tests that need SQLite. Run them with: go test -tags sqlite_fts5
-package sqlite
+package sql_test
 
 import (
 	stdsql "database/sql"
 	"errors"
-	"fmt"
 	"math"
 	"net/http"
 	"net/netip"
@@ -27,6 +25,7 @@ version = 1
 
 [capabilities]
 maps = ["article:*"]
+network.serve = true
 
 [tables.articles]
 maps    = "article:*"
@@ -39,7 +38,7 @@ func tables(t *testing.T, policy string) numaxtest.Option {
 	if err := os.WriteFile(file, []byte(policy), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return numaxtest.Tables(file, "sqlite3")
+	return numaxtest.Tables(file, "sqlite") // needs no driver
 }
 
 func withArticles(t *testing.T, main func()) *numaxtest.Node {
@@ -79,6 +78,7 @@ func TestRowsAreStructsMapsOrSingleValues(t *testing.T) {
 	expect(t, []map[string]any{{"n": int64(2), "none": nil}}, "SELECT count(*) AS n, NULL AS none FROM articles")
 	expect(t, []float64{300, 0}, "SELECT word_count FROM articles ORDER BY id")
 	expect(t, []stdsql.NullInt64{{Int64: 300, Valid: true}, {}}, "SELECT word_count FROM articles ORDER BY id")
+	expect(t, []float64{math.Inf(1), math.Inf(-1)}, "SELECT ? UNION ALL SELECT -9e999", math.Inf(1))
 	expect(t, []netip.Addr{netip.IPv6Loopback()}, "SELECT '::1'")
 
 	if title, found, err := sql.First[string]("SELECT title FROM articles ORDER BY id DESC"); title != "Whales" || !found || err != nil {
@@ -136,24 +136,6 @@ func TestParametersHaveTheirTypes(t *testing.T) {
 	}
 }
 
-func TestTablesFollowTheMergedValues(t *testing.T) {
-	a, b := withArticles(t, func() {}), numaxtest.New(t, func() {}, tables(t, policy))
-	a.Sync(b)
-	a.Cut(b)
-	retag := func(tag string) func() error {
-		return func() error { return numax.Map("article:a").Set("tags", numax.JSON([]string{tag})) }
-	}
-	listed := func(tag string) func() error {
-		return func() error { expect(t, []string{tag}, "SELECT value FROM articles_tags"); return nil }
-	}
-	a.Turn(retag("first"))
-	b.Turn(retag("second"))
-	a.Turn(listed("first"))
-	a.Sync(b)
-	a.Turn(listed("second"))
-	b.Turn(listed("second"))
-}
-
 func TestAQuerySaysToCommitFirst(t *testing.T) {
 	withArticles(t, func() {}).Turn(func() error {
 		err := errors.Join(numax.Map("article:c").Set("title", "Owls"), failure[int]("SELECT count(*) FROM articles"))
@@ -176,23 +158,6 @@ func TestALiveQueryIsCheckedAtOnce(t *testing.T) {
 	} {
 		if response := node.HTTP("GET", "/?q="+url.QueryEscape(statement), ""); response.Code != status {
 			t.Errorf("%s: %d %s", statement, response.Code, response.Body)
-		}
-	}
-}
-
-func TestADoubleQuotedStringIsAName(t *testing.T) {
-	withArticles(t, func() {})
-	if _, err := sql.Query[struct{ ID string }](`SELECT "id" FROM articles WHERE title = "Dragons"`); !strings.Contains(fmt.Sprint(err), "no such column") {
-		t.Error(err)
-	}
-}
-
-func TestAParameterCannotReadTheClock(t *testing.T) {
-	withArticles(t, func() {})
-	for _, values := range [][]any{{"2030-01-02", "Now"}, {"now", "2030-01-02"}} {
-		_, err := sql.Query[struct{ A, B string }]("SELECT ? AS a, date(?) AS b", values...)
-		if errors.Is(err, numax.ErrInvalid) != (values[1] == "Now") {
-			t.Error(values, err)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package sqlite
+package calls_test
 
 import (
 	"bytes"
@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -51,7 +52,7 @@ func TestTable(t *testing.T) {
 			}
 			node := numaxtest.New(t, func() {
 				onhttp.Handle(onhttp.Func(func(*http.Request) (any, error) { return calls.Play(told), nil }))
-			}, tables(t, "tables = "+inlineTOML(c.Tables)+"\nqueues = "+inlineTOML(c.Queues)))
+			}, policy(t, c.Tables, c.Queues))
 			node.Deny(c.Deny...)
 			var answers []map[string]any
 			decode(t, node.HTTP("POST", "/", "").Body.Bytes(), &answers)
@@ -75,6 +76,27 @@ func TestTable(t *testing.T) {
 			}
 		})
 	}
+}
+
+// policy grants everything, and declares these tables and queues.
+func policy(t *testing.T, tables, queues map[string]any) numaxtest.Option {
+	text := "tables = " + inlineTOML(tables) + "\nqueues = " + inlineTOML(queues) + `
+[capabilities]
+cluster = true
+locks = true
+messaging = { publish = [">"], subscribe = [">"] }
+network.serve = true
+random = true
+time = true
+`
+	for _, family := range strings.Fields("counters pn-counters registers maps sets lists docs local expiring claims blobs") {
+		text += family + " = [\"*\"]\n"
+	}
+	file := filepath.Join(t.TempDir(), "policy.toml")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return numaxtest.Policy(file)
 }
 
 func inlineTOML(x any) string {

@@ -1,4 +1,4 @@
-package sqlite
+package sql_test
 
 import (
 	"testing"
