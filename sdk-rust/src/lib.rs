@@ -43,7 +43,7 @@
 //! [`turn`].
 //!
 //! # Tests
-//! Outside of WebAssembly the same calls go to a node in memory, so that `cargo test` needs no numax: see [`mod@test`].
+//! Outside of WebAssembly the same calls go to a test node, which the program `numax` runs: see [`mod@test`].
 
 // The generated bindings name this crate by its name.
 extern crate self as numax;
@@ -69,14 +69,14 @@ pub mod bindings {
 #[doc(hidden)]
 pub use wit_bindgen::rt;
 
-/// What calls go to: outside of WebAssembly, a node in memory.
+/// What calls go to: outside of WebAssembly, a test node.
 mod host {
     #[cfg(target_arch = "wasm32")]
     pub(crate) use crate::bindings::imports::numax::runtime::*;
-    #[cfg(not(target_arch = "wasm32"))]
-    pub(crate) use crate::memory::*;
     #[cfg(target_arch = "wasm32")]
     pub(crate) use crate::system;
+    #[cfg(not(target_arch = "wasm32"))]
+    pub(crate) use crate::test_host::{calls::*, system};
 }
 
 #[cfg(feature = "axum")]
@@ -97,8 +97,6 @@ mod id;
 pub mod jobs;
 pub mod live;
 pub mod local;
-#[cfg(not(target_arch = "wasm32"))]
-mod memory;
 mod others;
 pub mod passwords;
 mod range;
@@ -109,6 +107,8 @@ pub mod sql;
 mod system;
 #[cfg(not(target_arch = "wasm32"))]
 pub mod test;
+#[cfg(not(target_arch = "wasm32"))]
+mod test_host;
 pub mod turn;
 mod value;
 

@@ -1,4 +1,4 @@
-//! The clock and the settings of a real node. A node in memory has its own.
+//! The clock and the settings of a real node. A test node has its own.
 
 use crate::id::Ids;
 use std::cell::RefCell;

@@ -132,12 +132,12 @@ fn measurements_of_two_nodes_are_counted_once_each() {
 }
 
 #[test]
-#[cfg(feature = "test-sql")]
 fn a_note_leaves_the_list_when_its_access_is_revoked() {
     const ACCESS: Map = Map("access:plans");
     const NOTE: Map = Map("note:plans");
-    numax::test::tables(
+    numax::test::policy(
         r#"
+        capabilities.maps = ["note:*", "access:*"]
         tables.notes = { maps = "note:*", columns = { title = "text" } }
         tables.access = { fields = "access:*", columns = { level = "text" }, indexes = [["field"]] }
         "#,

@@ -3,7 +3,7 @@
 
 use numax::http::{HttpError, Request, RequestExt as _, Result, fetch};
 use numax::test::Node;
-use numax::{Counter, Doc, Error, Map, Register, Set, id, id_at, in_turns, info, passwords, publish, turn};
+use numax::{Counter, Doc, Map, Register, id, id_at, in_turns, info, passwords, publish, turn};
 use std::process::Command;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -74,27 +74,6 @@ impl std::error::Error for Failed {
 type Call = fn(&str) -> numax::Result;
 
 #[test]
-fn a_turn_has_the_limits_of_the_host() {
-    let limits: [(&str, Option<usize>, Call); 10] = [
-        ("locks", Some(100), |n| turn::lock_here(n).and(turn::lock_here("000000"))),
-        ("operations", Some(10_000), |n| Set("s").add(n)),
-        ("bytes", Some(3986), |n| Map("m").set(n, vec![0; 1000])),
-        ("messages", Some(1000), |_| publish("topic", "")),
-        ("message bytes", Some(16), |_| publish("topic", vec![0; 65536])),
-        ("documents", Some(1000), |n| Doc(n).text().set("x")),
-        ("lock name", Some(0), |_| turn::lock_here("x".repeat(8193))),
-        ("topic", Some(0), |_| publish("x".repeat(256), "")),
-        ("wildcard", Some(0), |_| publish("a.*", "")),
-        ("cancelled writes", None, |n| Set("s").add(n).and(Set("s").remove(n))),
-    ];
-    for (name, accepted, call) in limits {
-        Node::new(&HANDLERS);
-        let refused = (0..20_000).find(|n| matches!(call(&format!("{n:06}")), Err(Error::Invalid(_))));
-        assert_eq!(refused, accepted, "{name}");
-    }
-}
-
-#[test]
 fn in_turns_commits_before_any_limit() {
     let loops: [(usize, Call); 3] = [
         (1000, |n| turn::lock_here(n)),
@@ -160,7 +139,7 @@ fn only_a_deliberate_refusal_is_not_logged() {
     child.args(["--nocapture", "only_a_deliberate_refusal"]).env("NUMAX_TEST_CHILD", "1");
     let log = String::from_utf8(child.output().unwrap().stderr).unwrap();
     let wanted = [
-        "GET /too-big: invalid: a value has at most 1048576 bytes",
+        "GET /too-big: invalid: value too large: 2097152, the limit is 1048576",
         &format!("GET /cause: failed: {}", std::fmt::Error),
         "GET /gateway: no kettle",
     ];
@@ -168,14 +147,14 @@ fn only_a_deliberate_refusal_is_not_logged() {
 }
 
 #[test]
-fn only_a_lock_that_no_wait_releases_has_one_winner() {
+fn only_a_check_under_a_lock_has_one_winner() {
     numax::test::on_fetch(|_| "ok");
     for (path, statuses) in [
         ("/sign-up/plain/none", [200; 3]),
         ("/sign-up/locked/hash", [200, 409, 409]),
         ("/sign-up/locked/rollback", [200, 409, 409]),
-        ("/sign-up/locked/sleep", [200; 3]),
-        ("/sign-up/locked/fetch", [200; 3]),
+        ("/sign-up/plain/sleep", [200; 3]),
+        ("/sign-up/plain/fetch", [200; 3]),
     ] {
         let node = Node::new(&HANDLERS);
         assert_eq!(node.concurrently(3, |_| node.http("POST", path, "").0), statuses, "{path}");
@@ -203,4 +182,30 @@ fn a_panic_frees_the_locks_and_fails_the_test() {
         turn::lock_here("a").unwrap();
         assert!(n > 0, "no kettle");
     });
+}
+
+#[test]
+fn another_node_can_answer_the_fetches_of_concurrent_requests() {
+    let other = Node::new(&HANDLERS);
+    numax::test::on_fetch(move |_| other.http("POST", "/sign-up/locked/none", ""));
+    let node = Node::new(&HANDLERS);
+    let statuses = node.concurrently(3, |_| fetch("https://other.test/").send().unwrap().status().as_u16());
+    assert_eq!(statuses, [200, 409, 409]);
+    assert_eq!(USERS.size(), Ok(0));
+}
+
+#[test]
+#[should_panic = "no server"]
+fn a_panic_of_the_fetch_handler_fails_concurrent_requests() {
+    numax::test::on_fetch(|_| -> &str { panic!("no server") });
+    let node = Node::new(&HANDLERS);
+    node.concurrently(2, |_| node.http("POST", "/sign-up/plain/fetch", ""));
+}
+
+#[test]
+fn a_test_without_the_program_says_how_to_name_it() {
+    let mut child = Command::new(std::env::current_exe().unwrap());
+    let output = child.arg("a_deadlock_fails").env("NUMAX", "no-such-numax").output().unwrap();
+    let report = String::from_utf8(output.stdout).unwrap();
+    assert!(report.contains("cannot start no-such-numax") && report.contains("variable NUMAX"), "{report}");
 }

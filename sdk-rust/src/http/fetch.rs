@@ -3,7 +3,7 @@
 #[cfg(target_arch = "wasm32")]
 use super::outgoing::send;
 #[cfg(not(target_arch = "wasm32"))]
-use crate::memory::http::send;
+use crate::test_host::fetch::send;
 use crate::{Error, IntoValue, Result, Value};
 use std::time::Duration;
 

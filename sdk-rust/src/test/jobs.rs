@@ -1,14 +1,11 @@
 //! Runs the jobs and schedules of a test node on its clock, one attempt at a time.
 
 use super::Node;
-use crate::bindings::export_job::exports::numax::runtime::job_handler::Job as Attempt;
-use crate::memory::jobs;
-use crate::memory::node::{HERE, Stored, here, on};
-use std::sync::Arc;
+use crate::bindings::export_job::exports::numax::runtime::job_handler::{Job as Attempt, Outcome};
+use crate::test_host::session::Session;
+use crate::test_host::wire::{Decode, Encode, decode};
+use serde_json::{Value, json};
 use std::time::{Duration, SystemTime};
-
-/// How many generations of jobs may follow each other without a delay. More is taken for an endless loop.
-const MAX_ROUNDS: usize = 10_000;
 
 /// Where a stored job stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,22 +38,27 @@ pub struct StoredJob {
     pub error: Option<String>,
 }
 
+impl Decode for StoredJob {
+    fn decode(json: &Value) -> Option<Self> {
+        Some(Self {
+            id: Decode::decode(&json["id"])?,
+            queue: Decode::decode(&json["queue"])?,
+            key: Decode::decode(&json["key"])?,
+            payload: serde_json::from_slice(&Vec::<u8>::decode(&json["payload"])?).unwrap_or_default(),
+            state: if json["state"] == "failed" { JobState::Failed } else { JobState::Waiting },
+            attempts: Decode::decode(&json["attempts"])?,
+            due: Decode::decode(&json["due"])?,
+            error: Decode::decode(&json["error"])?,
+        })
+    }
+}
+
 impl Node {
     /// The waiting and failed jobs, by due time. Occurrences are listed after [`run_jobs`](Self::run_jobs) or
     /// [`advance`](Self::advance).
     pub fn jobs(&self) -> Vec<StoredJob> {
-        HERE.set(self.0);
-        let shown = |job: Arc<Stored>| StoredJob {
-            id: job.id.clone(),
-            queue: job.queue.clone(),
-            key: job.key.clone(),
-            payload: serde_json::from_slice(&job.payload).unwrap_or_default(),
-            state: if job.kept_until.is_some() { JobState::Failed } else { JobState::Waiting },
-            attempts: job.attempts,
-            due: job.due,
-            error: job.error.clone(),
-        };
-        jobs::all().into_iter().map(shown).collect()
+        Session::select(&self.0);
+        decode(self.0.request(json!({ "op": "jobs" })))
     }
 
     /// Runs every job that is due, also those that the handlers enqueue, and returns the number of attempts.
@@ -65,29 +67,9 @@ impl Node {
     /// Without `test::policy`, every name is a queue with the default settings, and there are no schedules.
     ///
     /// # Panics
-    /// When a handler panics, when jobs stay due for ever, and when the node cannot read a schedule or its time zone.
+    /// When a handler panics, and when jobs stay due for ever.
     pub fn run_jobs(&self) -> usize {
-        #[cfg(feature = "test-policy")]
-        self.store_occurrences();
-        let mut attempts = 0;
-        let mut rounds = 0;
-        loop {
-            let now = self.now();
-            let due = Vec::from_iter(self.waiting().filter(|job| job.due <= now));
-            if due.is_empty() {
-                return attempts;
-            }
-            rounds += 1;
-            assert!(
-                rounds <= MAX_ROUNDS,
-                "jobs are still due after {MAX_ROUNDS} rounds; a handler may be calling `later` or `enqueue` without a delay for ever"
-            );
-            // An earlier job may have cancelled a later one.
-            for job in due.iter().filter(|job| jobs::is_stored(job)) {
-                self.attempt(job);
-                attempts += 1;
-            }
-        }
+        self.run_jobs_until(None)
     }
 
     /// Moves the clock forward, and stops it as [`at`](Self::at) does. Each job, retry and occurrence of a schedule runs at its
@@ -96,43 +78,38 @@ impl Node {
     /// # Panics
     /// As [`run_jobs`](Self::run_jobs).
     pub fn advance(&self, duration: Duration) -> usize {
-        self.at(self.now());
-        let end = self.now() + duration;
-        let mut attempts = self.run_jobs();
-        while self.now() < end {
-            self.at(self.waiting().next().map_or(end, |job| job.due.min(end)));
-            attempts += self.run_jobs();
+        let start = self.0.now();
+        self.at(start);
+        let end = start + duration;
+        let attempts = self.run_jobs_until(Some(end));
+        // The host's clock has only milliseconds.
+        self.at(end.max(self.0.now()));
+        attempts
+    }
+
+    fn run_jobs_until(&self, end: Option<SystemTime>) -> usize {
+        let mut attempts = 0;
+        while self.run(|| self.run_next_job(end)) {
+            attempts += 1;
         }
         attempts
     }
 
-    fn now(&self) -> SystemTime {
-        on(self.0, |node| node.time())
-    }
-
-    /// The jobs of a queue that the policy does not declare never run.
-    fn waiting(&self) -> impl Iterator<Item = Arc<Stored>> {
-        HERE.set(self.0);
-        jobs::all().into_iter().filter(|job| job.kept_until.is_none() && jobs::settings(&job.queue).is_some())
-    }
-
-    /// The schedules start at the first time that the test has set.
-    #[cfg(feature = "test-policy")]
-    fn store_occurrences(&self) {
-        let now = self.now();
-        let start = on(self.0, |node| node.schedules_start.replace(None)).flatten().unwrap_or(now).min(now);
-        if let Err(why) = self.turn(|| [start, now].into_iter().try_for_each(jobs::store_occurrences)) {
-            panic!("{why}");
+    /// Returns false if no job is due.
+    fn run_next_job(&self, end: Option<SystemTime>) -> bool {
+        let mut next = self.0.request(json!({ "op": "job", "until": end.encode() }));
+        if let Some(time) = &mut self.0.state().stopped_at {
+            *time = decode::<SystemTime>(next["now"].take()).max(*time);
         }
-    }
-
-    fn attempt(&self, job: &Arc<Stored>) {
-        let Stored { queue, id, payload, attempts, .. } = Stored::clone(job);
-        self.run(true, || {
-            let outer = here(|node| std::mem::replace(&mut node.task.is_handling, true));
-            let outcome = self.handlers().run_job(&Attempt { queue, id, payload, attempt: attempts + 1 });
-            on(self.0, |node| node.task.is_handling = outer);
-            jobs::end_attempt(job, outcome);
-        });
+        let Some(job) = decode::<Option<Attempt>>(next["job"].take()) else { return false };
+        let session = Session::of_reply(&self.0, &next);
+        let outcome = session.run_to_outcome(|| self.0.handlers.run_job(&job), Outcome::encode);
+        if let Outcome::Retry(why) | Outcome::Fail(why) = outcome {
+            eprintln!(
+                "attempt {} of the job {} in the queue {} failed: {why}",
+                job.attempt, job.id, job.queue
+            );
+        }
+        true
     }
 }

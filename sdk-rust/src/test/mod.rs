@@ -1,4 +1,7 @@
-//! Guests without numax: every test has an empty node in memory, which grants everything until the test passes a policy.
+//! Unit tests. Every test has an empty node, which grants everything until the test passes a policy.
+//!
+//! The module's code runs in the test's process, and its calls run in the program `numax`. Put that on the `PATH`, or set the
+//! variable `NUMAX` to its path.
 //!
 //! ```
 //! # use numax::http::{Request, Result};
@@ -16,6 +19,9 @@
 
 #[cfg(feature = "json")]
 mod jobs;
+#[cfg(feature = "http")]
+mod request;
+mod tasks;
 
 #[cfg(feature = "json")]
 pub use jobs::{JobState, StoredJob};
@@ -23,13 +29,15 @@ pub use jobs::{JobState, StoredJob};
 use crate::handlers::Event;
 #[cfg(feature = "http")]
 use crate::http::{Body, IntoResponse, Request};
-use crate::id::Ids;
-use crate::memory::node::{self, HERE, World, here, on, peer};
-use crate::memory::scheduler;
 #[cfg(feature = "http")]
-use crate::memory::{self, http::serve};
-use crate::{Handlers, PeerState, turn};
-use std::panic::resume_unwind;
+use crate::test_host::fetch::set_server;
+use crate::test_host::node::{TestNode, World};
+use crate::test_host::session::Session;
+use crate::test_host::wire::decode;
+use crate::{Change, Handlers, RemoteOp, turn};
+use serde_json::{Value, json};
+use std::fmt;
+use std::sync::Arc;
 use std::time::SystemTime;
 
 /// The answer of a handler to a request, as the host would have it made: status and body. [`Node::request`] takes and gives
@@ -42,7 +50,9 @@ pub fn http<T: IntoResponse>(
     body: impl Into<Body>,
 ) -> (u16, String) {
     let request = ::http::Request::builder().method(method).uri(target).body(body.into());
-    text(serve(|request| crate::http::answer(handle, request), request.expect("a method and a path")))
+    let request = request.expect("a method and a path");
+    let node = Node(Session::current().node);
+    text(node.run(|| request::serve(&node.0, |request| crate::http::answer(handle, request), request)))
 }
 
 #[cfg(feature = "http")]
@@ -53,45 +63,39 @@ fn text(answer: ::http::Response<Vec<u8>>) -> (u16, String) {
 /// Answers every [`fetch`](crate::http::fetch) of this test. Without it they are `Unavailable`.
 #[cfg(feature = "http")]
 pub fn on_fetch<T: IntoResponse>(mut answer: impl FnMut(::http::Request<Vec<u8>>) -> T + 'static) {
-    memory::http::set_server(move |request| {
-        Some(answer(request).into_response().map(|body| body.read().expect("a body")))
-    });
+    set_server(move |request| Some(answer(request).into_response().map(|body| body.read().expect("a body"))));
 }
 
 /// Takes from the module what its policy would grant of a family: `deny("counters")`.
 pub fn deny(family: &str) {
-    here(|node| node.denied.insert(family.to_owned()));
+    Node(Session::current().node).deny(family);
 }
 
-/// Gives this test's nodes the `[queues]` and `[capabilities]` of a policy: `policy(include_str!("../policy.toml"))`.
-/// The grants bind the module's handlers, but not the test's own calls. It needs the feature `test-policy`.
+/// Gives this test's nodes a policy, with its grants, queues and tables: `policy(include_str!("../policy.toml"))`.
+/// The grants bind the module's handlers, but not the test's own calls.
 ///
 /// # Panics
-/// When the text is not TOML, or a queue's declaration is not valid.
-#[cfg(feature = "test-policy")]
+/// When a node would refuse the policy.
 pub fn policy(text: &str) {
-    use crate::memory::{grants, queues};
-    use std::sync::PoisonError;
-    let world = World::current();
-    let queues = queues::parse(text).expect("the policy is not valid");
-    *world.queues.lock().unwrap_or_else(PoisonError::into_inner) = Some(queues);
-    *world.grants.lock().unwrap_or_else(PoisonError::into_inner) = grants::parse(text);
+    // Only a node can check the policy, so the test needs one now.
+    Session::current();
+    World::current().set_policy(text);
 }
 
-/// Like [`policy`], and also declares the SQL tables. It needs the feature `test-sql`, which compiles SQLite.
-///
-/// # Panics
-/// As [`policy`], and when a table's declaration is not valid.
-#[cfg(feature = "test-sql")]
+/// The same as [`policy`].
 pub fn tables(text: &str) {
-    crate::memory::sql::declare(text).expect("the policy's tables are not valid");
     policy(text);
 }
 
-/// A node in memory that runs a module: `Node::new(&HANDLERS)`, which [`on!`](crate::on) has made. Values are those of the
+/// A test node that runs a module: `Node::new(&HANDLERS)`, which [`on!`](crate::on) has made. Values are those of the
 /// node that was made or called last. An error of what is not called by HTTP fails the test.
-#[derive(Debug)]
-pub struct Node(usize);
+pub struct Node(Arc<TestNode>);
+
+impl fmt::Debug for Node {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Node").field(&self.0.number).finish()
+    }
+}
 
 impl Node {
     /// An empty node, on which the module has begun.
@@ -102,10 +106,12 @@ impl Node {
     /// A new node with settings, as `numax run --env` passes them. The module reads them with [`env`](crate::env()).
     /// `std::env::var` does not see them, because all tests share the process.
     pub fn with_env(handlers: &'static Handlers, env: &[(&str, &str)]) -> Self {
-        let node = Self(node::add(handlers));
-        on(node.0, |node| node.env = env.iter().map(|&(name, value)| (name.into(), value.into())).collect());
-        node.hear(Event::Register);
-        node.hear(Event::Init);
+        let node = Self(World::current().add_node(handlers));
+        node.0.state().env = env.iter().map(|&(name, value)| (name.into(), value.into())).collect();
+        node.run_in("init", || {
+            hear(&node.0, Event::Register);
+            hear(&node.0, Event::Init);
+        });
         node
     }
 
@@ -119,167 +125,110 @@ impl Node {
     /// The answer to a request that has headers: an app of axum asks for a `content-type` before it reads JSON.
     #[cfg(feature = "http")]
     pub fn request(&self, request: ::http::Request<impl Into<Body>>) -> ::http::Response<Vec<u8>> {
-        let handle = |request| self.handlers().answer(request).expect("a handler for HTTP");
-        self.run(true, || serve(handle, request.map(Into::into)))
+        let handle = |request| self.0.handlers.answer(request).expect("a handler for HTTP");
+        self.run(|| request::serve(&self.0, handle, request.map(Into::into)))
     }
 
     /// Sets the node's `http.max_body` in bytes, instead of 16 MiB.
     #[cfg(feature = "http")]
     pub fn max_body(&self, bytes: usize) {
-        on(self.0, |node| node.max_body = Some(bytes));
+        self.0.state().max_body = Some(bytes);
     }
 
     /// Calls `f(0)` to `f(count - 1)` concurrently, and returns their results: `node.concurrently(3, |_| node.http(…))`.
     ///
-    /// Each request has its own turns and locks. They are interleaved in a fixed order that exposes races. Watchers, subscribers
-    /// and linked nodes get the writes when all calls have returned. The node cannot see `std::thread::sleep`, so use
+    /// Each request has its own turns and locks. They are interleaved in a fixed order that exposes races. Watchers and
+    /// subscribers get the writes when all calls have returned. The node cannot see `std::thread::sleep`, so use
     /// [`sleep`](crate::sleep).
     ///
     /// # Panics
-    /// When `f` panics, or calls this function on the same node.
+    /// When `f` panics.
     pub fn concurrently<T: Send>(&self, count: usize, f: impl Fn(usize) -> T + Sync) -> Vec<T> {
-        assert!(!self.is_concurrent(), "concurrently cannot be nested on one node");
-        let f = &f;
-        let node = self.0;
-        let run_tasks = || {
-            scheduler::begin(count);
-            std::thread::scope(|scope| {
-                #[cfg(feature = "http")]
-                let relay = memory::http::Relay::new();
-                let threads = Vec::from_iter((0..count).map(|index| {
-                    let world = World::current();
-                    #[cfg(feature = "http")]
-                    let server = relay.server();
-                    scope.spawn(move || {
-                        #[cfg(feature = "http")]
-                        memory::http::set_server(server);
-                        scheduler::run_task(world, node, index + 1, || f(index))
-                    })
-                }));
-                #[cfg(feature = "http")]
-                relay.run();
-                threads
-                    .into_iter()
-                    .map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
-                    .collect()
-            })
-        };
-        self.run(true, run_tasks)
+        self.run(|| tasks::fork(&self.0, count, &f))
     }
 
     /// Does something there as one turn, which an error takes back.
     pub fn turn<T, E>(&self, f: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
-        self.run(true, || f().inspect_err(|_| turn::rollback()))
+        self.run_in("test", || f().inspect_err(|_| turn::rollback()))
     }
 
     /// Has every timer go off once.
     pub fn tick(&self) {
-        on(self.0, |node| node.timers.clone()).iter().for_each(|name| self.hear(Event::Tick(Some(name))));
+        let timers = self.0.state().timers.clone();
+        for name in &timers {
+            self.run_in("event", || hear(&self.0, Event::Tick(Some(name))));
+        }
     }
 
     /// Stops the node's clock at this time; only [`sleep`](crate::sleep) and `advance` move it. The module reads it through
     /// [`now`](crate::now) and [`id`](crate::id()). It decides which of two concurrent writes wins, and what has
     /// [expired](crate::expiring). It does not move `SystemTime::now` or `Instant::now`.
     pub fn at(&self, time: SystemTime) {
-        on(self.0, |node| {
-            if time < node.time() {
-                node.ids = Ids::default();
-            }
-            node.now = Some(time);
-            node.schedules_start.get_or_insert(Some(time));
-        });
+        self.0.set_clock(time);
     }
 
     /// Takes from the module what its policy would grant of a family.
     pub fn deny(&self, family: &str) {
-        self.run(true, || deny(family));
+        self.run(|| self.0.request(json!({ "op": "deny", "grants": [family] })));
     }
 
     /// Links two nodes: each has what the other has, now and from now on. Both become voters for each other's
     /// [locks](crate::turn::lock) and [claims](crate::claims), and stay so after a [`cut`](Self::cut).
     pub fn sync(&self, other: &Self) {
-        on(self.0, |node| node.ever_linked.insert(other.0));
-        on(other.0, |node| node.ever_linked.insert(self.0));
-        self.link(other, PeerState::Alive);
-        other.take(self);
-        self.take(other);
+        self.0.state().was_linked = true;
+        other.0.state().was_linked = true;
+        self.set_link("link", other);
     }
 
     /// Cuts the link between two nodes. On a node without a majority of the voters, locks and claims are `Unavailable`.
     pub fn cut(&self, other: &Self) {
-        self.link(other, PeerState::Dead);
+        self.set_link("cut", other);
     }
 
     /// Ends the module in good order.
     pub fn shutdown(self) {
-        self.hear(Event::Shutdown);
+        self.run_in("event", || hear(&self.0, Event::Shutdown));
     }
 
-    fn link(&self, other: &Self, state: PeerState) {
-        let alive = state == PeerState::Alive;
-        for (one, two) in [(other, self.0), (self, other.0)] {
-            if on(one.0, |node| if alive { node.peers.insert(two) } else { node.peers.remove(&two) }) {
-                one.hear(Event::Peer(&peer(two, state)));
+    fn set_link(&self, op: &str, other: &Self) {
+        self.run(|| self.0.client.request(json!({ "op": op, "nodes": [self.0.number, other.0.number] })));
+    }
+
+    /// Like `run`, in a new session of this kind.
+    fn run_in<T>(&self, kind: &str, f: impl FnOnce() -> T) -> T {
+        self.run(|| Session::begin(&self.0, kind).run(f))
+    }
+
+    /// Runs `f`, and then the handlers of the events that it has caused.
+    fn run<T>(&self, f: impl FnOnce() -> T) -> T {
+        Session::commit_open_call(&self.0);
+        Session::select(&self.0);
+        let result = f();
+        loop {
+            let mut next = self.0.request(json!({ "op": "event" }));
+            if next.is_null() {
+                return result;
+            }
+            let node = World::current().node(decode(next["node"].take()));
+            Session::of_reply(&node, &next).run(|| deliver(&node, next["event"].take()));
+        }
+    }
+}
+
+fn deliver(node: &TestNode, mut event: Value) {
+    let mut payload = event["val"].take();
+    match event["tag"].as_str() {
+        Some("peer") => hear(node, Event::Peer(&decode(payload))),
+        Some("message") => hear(node, Event::Message(&decode(payload))),
+        _ => {
+            hear(node, Event::Changes(&decode::<Vec<Change>>(payload["changes"].take())));
+            for op in decode::<Vec<RemoteOp>>(payload["remote-ops"].take()) {
+                hear(node, Event::RemoteOp(&op));
             }
         }
     }
+}
 
-    fn is_concurrent(&self) -> bool {
-        on(self.0, |node| node.task.number > 0)
-    }
-
-    fn handlers(&self) -> &'static Handlers {
-        on(self.0, |node| node.handlers).unwrap_or(&Handlers::NONE)
-    }
-
-    /// A call of the long-lived instance, which does not hear of what it writes.
-    fn hear(&self, event: Event) {
-        self.run(false, || {
-            let outer = here(|node| std::mem::replace(&mut node.task.is_handling, true));
-            self.handlers().hear(event).expect("a handler failed");
-            on(self.0, |node| node.task.is_handling = outer);
-        });
-    }
-
-    fn take(&self, other: &Self) {
-        let log = on(other.0, |node| node.log.clone());
-        self.run(true, || here(|node| node.merge(&log)));
-    }
-
-    /// Runs `f`, and then what hears of its doings.
-    fn run<T>(&self, heard: bool, f: impl FnOnce() -> T) -> T {
-        HERE.set(self.0);
-        let is_alone = !self.is_concurrent();
-        if is_alone {
-            turn::commit();
-        }
-        // The end of a call aborts its uploads.
-        let uploads = here(|node| std::mem::take(&mut node.task.uploads));
-        let done = f();
-        HERE.set(self.0);
-        here(|node| node.task.uploads = uploads);
-        turn::commit();
-        if is_alone {
-            self.tell(heard);
-        }
-        HERE.set(self.0);
-        done
-    }
-
-    fn tell(&self, heard: bool) {
-        let (ops, (changes, messages), peers) =
-            on(self.0, |node| (node.remote_ops(), node.news(), node.peers.clone()));
-        if !changes.is_empty() {
-            if heard {
-                self.hear(Event::Changes(&changes));
-                ops.iter().for_each(|op| self.hear(Event::RemoteOp(op)));
-            }
-            peers.iter().for_each(|node| Self(*node).take(self));
-        }
-        for message in &messages {
-            for node in [self.0].iter().chain(&peers) {
-                Self(*node).hear(Event::Message(message));
-            }
-        }
-    }
+fn hear(node: &TestNode, event: Event) {
+    node.handlers.hear(event).expect("a handler failed");
 }

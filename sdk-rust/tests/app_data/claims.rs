@@ -32,15 +32,6 @@ fn only_the_majority_can_claim() {
 }
 
 #[test]
-fn a_claim_that_has_not_replicated_yet_still_has_its_votes() {
-    let [a, b, c] = cluster();
-    // Outside of a turn, the call goes to the last node, which does not send its writes yet.
-    c.turn(|| claims::owner("name")).unwrap();
-    assert_eq!(claims::claim("name", "ada"), Ok(true));
-    assert_eq!((owner(&a), claim(&b, "eve")), (None, Ok(false)));
-}
-
-#[test]
 fn concurrent_claims_have_one_winner() {
     let [node] = cluster();
     assert_eq!(node.concurrently(4, |n| claim(&node, &n.to_string()).unwrap()), [true, false, false, false]);

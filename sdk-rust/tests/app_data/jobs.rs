@@ -4,7 +4,6 @@ use crate::noon;
 use numax::jobs::{self, Job, Queue};
 use numax::test::{JobState, Node, policy};
 use numax::{Counter, Error};
-use serde_json::Value;
 use std::cell::RefCell;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -32,7 +31,6 @@ fn post(payload: String, job: &Job) -> jobs::Result {
         "bad" => job.fail("bad address"),
         "busy" if numax::now() == noon() => job.later(HOUR),
         "never" => job.later(367 * DAY),
-        "endless" => job.later(Duration::ZERO),
         "replace" => {
             assert!(POST.cancel_key("a")? && POST.cancel_key("b")?);
             POST.key("a").enqueue(&"successor".into())?;
@@ -43,7 +41,7 @@ fn post(payload: String, job: &Job) -> jobs::Result {
 }
 
 fn start(text: &str) -> Node {
-    policy(text);
+    policy(&format!("capabilities.counters = ['writes']\n{text}"));
     let node = Node::new(&HANDLERS);
     node.at(noon());
     node
@@ -123,7 +121,8 @@ fn what_a_version_cannot_run_is_retried() {
 
 #[test]
 fn the_policy_declares_the_queues_and_binds_the_handler() {
-    let node = start("[capabilities]\ntime = true\n[queues.post]");
+    let node = start("");
+    policy("[capabilities]\ntime = true\n[queues.post]");
     assert_eq!(REPORT.enqueue(&1), Err(Error::Denied("[queues.report]".into())));
     POST.enqueue(&"a".into()).unwrap();
     node.run_jobs();
@@ -131,39 +130,15 @@ fn the_policy_declares_the_queues_and_binds_the_handler() {
 }
 
 #[test]
-#[should_panic(expected = "still due")]
-fn an_endless_job_fails_the_test() {
-    let node = start("[queues.post]");
-    POST.enqueue(&"endless".into()).unwrap();
-    node.run_jobs();
-}
-
-#[test]
-fn schedules_have_the_occurrences_of_the_host() {
-    let table: Value = serde_json::from_str(include_str!("../../../wit/schedules.json")).unwrap();
-    let seconds = |text: &Value| {
-        let parts = Vec::from_iter(text.as_str().unwrap().split(['-', 'T', ':']));
-        let [month, day, hour, minute] = [1, 2, 3, 4].map(|at| parts[at].parse().unwrap());
-        let time = tz::UtcDateTime::new(parts[0].parse().unwrap(), month, day, hour, minute, 0, 0);
-        time.unwrap().unix_time() as u64
+fn each_occurrence_of_a_schedule_runs_at_its_time() {
+    let node = start("[queues.report]\nschedule = '0 14 * * *'\ntimezone = 'Europe/Berlin'");
+    assert_eq!(node.advance(2 * DAY), 2);
+    let occurrence = |after| {
+        let time = (noon() + after).duration_since(UNIX_EPOCH).unwrap();
+        run(&time.as_millis().to_string(), 1, after)
     };
-    let time = |seconds| UNIX_EPOCH + Duration::from_secs(seconds);
-    for case in table["cases"].as_array().unwrap() {
-        policy(&format!("[queues.report]\nschedule = {}\ntimezone = {}", case["schedule"], case["timezone"]));
-        let node = Node::new(&HANDLERS);
-        let from = seconds(&case["from"]);
-        let next = Vec::from_iter(case["next"].as_array().unwrap().iter().map(seconds));
-        node.at(time(from));
-        node.advance(Duration::from_secs(next.last().unwrap() - from));
-        let wanted = next.iter().map(|at| ((at * 1000).to_string(), 1, time(*at)));
-        assert_eq!(RUNS.take(), Vec::from_iter(wanted), "{case}");
-    }
-    let unsupported = table["unsupported"].as_array().unwrap().iter().map(Value::to_string);
-    for schedule in unsupported.chain(["'@daily'\ntimezone = 'Berlin'".into()]) {
-        let test = move || start(&format!("[queues.report]\nschedule = {schedule}")).run_jobs();
-        let panic = std::thread::spawn(test).join().unwrap_err();
-        assert!(panic.downcast_ref::<String>().unwrap().contains("cannot run the schedule"));
-    }
+    assert_eq!(RUNS.take(), [HOUR, DAY + HOUR].map(occurrence));
+    assert_eq!(numax::now(), noon() + 2 * DAY);
 }
 
 #[test]

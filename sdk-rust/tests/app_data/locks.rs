@@ -38,15 +38,6 @@ fn concurrent_turns_take_the_lock_one_after_another() {
 }
 
 #[test]
-fn a_holder_sees_writes_that_have_not_replicated_yet() {
-    let [a, _] = cluster();
-    // Outside of a turn, the call goes to the last node, which does not send its writes yet.
-    SOLD.increment(2).unwrap();
-    turn::commit();
-    assert_eq!(sell(&a), Ok(false));
-}
-
-#[test]
 fn a_receipt_replicates_and_follows_the_clock() {
     let [a, b] = cluster();
     let once =
@@ -65,7 +56,7 @@ fn a_commit_point_under_a_lock_stops_the_guest() {
         let [node] = cluster();
         let locked = || node.turn(|| turn::lock("seats").and_then(|()| SOLD.increment(1)).map(|()| step()));
         let stopped = catch_unwind(AssertUnwindSafe(locked)).unwrap_err();
-        assert!(stopped.downcast_ref::<String>().unwrap().contains(r#"the cluster lock "seats""#));
+        assert!(stopped.downcast_ref::<String>().unwrap().contains("while it held a"));
         assert_eq!(node.turn(|| SOLD.get()), Ok(0));
         node.turn(|| turn::lock("seats").map(|()| turn::commit()).map(|()| step())).unwrap();
     }

@@ -1,15 +1,12 @@
-//! SQL, expiry, locks, claims, jobs and files on nodes in memory: what `wit/calls.json` cannot show.
+//! SQL, expiry, locks, claims, jobs and files on test nodes: what `wit/calls.json` cannot show.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test fails by panicking")]
 
 mod blobs;
 mod claims;
 mod expiring;
-#[cfg(all(feature = "test-sql", feature = "http"))]
 mod grants;
-#[cfg(feature = "test-policy")]
 mod jobs;
 mod locks;
-#[cfg(feature = "test-sql")]
 mod sql;
 
 use numax::Handlers;

@@ -4,13 +4,14 @@ use numax::sql::{self, Value};
 use numax::{Error, Json, Map, json, turn};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 const POLICY: &str = r#"
 version = 1
 
 [capabilities]
 maps = ["article:*"]
+network.serve = true
 
 [tables.articles]
 maps    = "article:*"
@@ -19,7 +20,7 @@ each    = ["tags"]
 "#;
 
 fn add_articles() -> numax::Result {
-    numax::test::tables(POLICY);
+    numax::test::policy(POLICY);
     let fields = [
         ("title", "Dragons"),
         ("words", "300"),
@@ -129,10 +130,12 @@ fn tables_follow_the_merged_values() {
 #[test]
 fn a_query_says_to_commit_first() {
     add_articles().unwrap();
-    Map("article:c").set("title", "Owls").unwrap();
-    let refused = sql::rows("SELECT count(*) FROM articles", ()).unwrap_err();
-    assert!(refused.to_string().ends_with("commit first"), "{refused}");
-    turn::commit();
+    let handle = |_| {
+        Map("article:c").set("title", "Owls")?;
+        Ok(sql::rows("SELECT count(*) FROM articles", ()).unwrap_err().to_string())
+    };
+    let (_, refused) = numax::test::http(handle, "POST", "/", "");
+    assert!(refused.contains("commit first"), "{refused}");
     assert_eq!(all::<u8>("SELECT count(*) FROM articles"), [3]);
 }
 
@@ -150,35 +153,9 @@ fn a_live_query_is_checked_at_once() {
 }
 
 #[test]
-#[should_panic(expected = "tables.notes: the type of title must be one of")]
+#[should_panic(expected = "`tables.notes.columns.title` cannot be")]
 fn a_mistake_in_a_table_fails_the_test() {
     numax::test::tables("tables.notes = { maps = 'note:*', columns = { title = 'string' } }");
-}
-
-#[test]
-fn the_test_node_allows_the_functions_of_the_host() {
-    fn listed<'s>(source: &'s str, start: &str) -> BTreeSet<&'s str> {
-        let (_, rest) = source.split_once(start).unwrap();
-        rest.split(['"', '`']).nth(1).unwrap().split_whitespace().collect()
-    }
-    let host = listed(include_str!("../../../host/data/sql/src/guard.rs"), "const FUNCTIONS:");
-    assert!(host.contains("count"));
-    assert_eq!(listed(include_str!("../../src/memory/sql/guard.rs"), "const FUNCTIONS:"), host);
-}
-
-#[test]
-fn the_test_node_has_the_math_functions_and_the_json_reader_of_the_host() {
-    let host = [
-        include_str!("../../../host/data/sql/src/json.rs"),
-        include_str!("../../../host/data/sql/src/math_functions.rs"),
-    ];
-    let copies = [
-        include_str!("../../src/memory/sql/json.rs"),
-        include_str!("../../src/memory/sql/math_functions.rs"),
-    ];
-    assert!(host == copies, "copy these files from host/data/sql/src");
-    numax::test::tables(POLICY);
-    assert_eq!(all::<(f64, f64)>("SELECT floor(6.25), sqrt(6.25)"), [(6.0, 2.5)]);
 }
 
 #[test]

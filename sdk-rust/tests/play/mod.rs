@@ -1,4 +1,4 @@
-//! Makes calls as `wit/calls.json` writes them, which says how, by the functions of the SDK: on a node in memory in the tests
+//! Makes calls as `wit/calls.json` writes them, which says how, by the functions of the SDK: on a test node in the tests
 //! here, and as a guest in those of the host.
 
 mod files;
@@ -301,8 +301,14 @@ fn make(call: &str, a: &Arguments) -> Result<Value> {
             "lock" => ok(turn::lock(a.texts(0))),
             "once" => ok(turn::once_for(a.text(0), a.duration(1))),
             "lock-here" => ok(turn::lock_here(a.text(0))),
-            "commit" => Ok(turn::commit().shown()),
-            "rollback" => Ok(turn::rollback().shown()),
+            "commit" => {
+                turn::commit();
+                Ok(Value::Null)
+            }
+            "rollback" => {
+                turn::rollback();
+                Ok(Value::Null)
+            }
             "usage" => Ok(turn::usage().into()),
             _ => unknown(),
         },
@@ -330,7 +336,8 @@ fn make(call: &str, a: &Arguments) -> Result<Value> {
         }
         "begin" => {
             Register(a.text(0)).set("begun")?;
-            Ok(turn::commit().shown())
+            turn::commit();
+            Ok(Value::Null)
         }
         "until" => {
             while Counter(a.text(0)).get()? == 0 {}
