@@ -6,7 +6,7 @@ import { play } from './calls.js';
 
 const table = JSON.parse(readFileSync(new URL('../../wit/calls.json', import.meta.url), 'utf8'));
 
-for (const { name, deny = [], tables, queues, calls } of [...table.cases, ...table['host-only']]) {
+for (const { name, deny = [], tables, queues, calls } of table.cases) {
   test(name, async () => {
     const here = node({ default: { fetch: async () => Response.json(await play(calls)) } }, { tables, queues });
     here.deny(...deny);

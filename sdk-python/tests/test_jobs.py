@@ -160,7 +160,7 @@ class Jobs(unittest.TestCase):
         self.assertRaisesRegex(ValueError, r"no \[queues.psot\]", node.jobs, "psot")
 
     def test_schedules_have_the_occurrences_of_the_host(self):
-        for case in TABLE["cases"] + TABLE["host-only"]:
+        for case in TABLE["cases"]:
             start, times = seconds(case["from"]), [seconds(text) for text in case["next"]]
             self.start(at=start, schedule=case["schedule"], timezone=case["timezone"]).advance(times[-1] - start)
             self.assertEqual(self.runs, [(at * 1000, 1, at - start) for at in times], case)

@@ -1,4 +1,4 @@
-//! `wit/schedules.json`, which the test nodes of the SDKs follow too.
+//! The schedules of `wit/schedules.json`.
 
 use jiff::Timestamp;
 use numax_cron::{Schedule, Zone};
@@ -10,13 +10,13 @@ fn schedules_have_the_occurrences_of_the_table() {
     let parse =
         |text: &Value, zone| Schedule::parse(text.as_str().unwrap(), Zone::parse(zone).unwrap()).unwrap();
     let time = |text: &Value| text.as_str().unwrap().parse::<Timestamp>().unwrap().as_millisecond() as u64;
-    for case in ["cases", "host-only"].into_iter().flat_map(|list| table[list].as_array().unwrap()) {
+    for case in table["cases"].as_array().unwrap() {
         let schedule = parse(&case["schedule"], case["timezone"].as_str().unwrap());
         let wanted = Vec::from_iter(case["next"].as_array().unwrap().iter().map(time));
         let found = std::iter::successors(schedule.after(time(&case["from"])), |time| schedule.after(*time));
         assert_eq!(Vec::from_iter(found.take(wanted.len())), wanted, "{case}");
     }
-    for text in table["unsupported"].as_array().unwrap() {
-        assert!(parse(text, "UTC").after(0).is_some(), "{text}");
+    for text in ["0 0 L * *", "0 0 15W * *", "0 0 * * MON#2", "0 0 1 * +MON"] {
+        assert!(parse(&Value::from(text), "UTC").after(0).is_some(), "{text}");
     }
 }

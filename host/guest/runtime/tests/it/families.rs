@@ -70,8 +70,7 @@ pub(crate) use told;
 #[tokio::test]
 async fn every_call_answers_as_the_table_says() {
     let mut wrong = Vec::new();
-    let file: Value = serde_json::from_str(include_str!("../../../../../wit/calls.json")).unwrap();
-    for case in table::cases().into_iter().chain(file["host-only"].as_array().unwrap().clone()) {
+    for case in table::cases() {
         let denied: Vec<_> =
             case["deny"].as_array().into_iter().flatten().map(|name| name.as_str().unwrap()).collect();
         let granted = |line: &&str| !denied.iter().any(|name| line.starts_with(&format!("{name} ")));
