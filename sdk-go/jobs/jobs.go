@@ -60,7 +60,7 @@ type options struct {
 func Delay(d time.Duration) Option { return func(o *options) { o.delay = d } }
 
 // Key refuses the job if one with this key is stored, or has finished within the queue's `remember`. A key has 1 to 1,024 bytes.
-// Concurrent turns can each get the id, though one job is kept. Use turn.Lock or turn.Once for a decision.
+// Turns on two nodes can each get the id, though one job is kept. Use turn.Lock or turn.Once for a decision.
 func Key(key string) Option { return func(o *options) { o.key = types.Some(key) } }
 
 // Enqueue adds a job in the open turn, and returns its id. The id is empty if the job's [Key] has refused it.

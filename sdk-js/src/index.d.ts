@@ -445,7 +445,7 @@ export interface Queue<T> {
   /**
    * Adds a job in the open turn, and returns its id. The payload becomes JSON of at most 64 KiB. `delay` is in milliseconds, at most
    * 366 days; a negative one means now. Returns undefined, and adds nothing, if a job with this `key` is stored or has finished within
-   * the queue's `remember`. Concurrent turns can each get the id, though one job is kept. Use `turn.lock` or `turn.once` for a decision.
+   * the queue's `remember`. Turns on two nodes can each get the id, though one job is kept. Use `turn.lock` or `turn.once` for a decision.
    */
   enqueue(payload: T, options?: { delay?: number; key?: string }): string | undefined;
   /** Removes a job in the open turn, and returns whether it was stored. Its key is free again. A running attempt continues. */

@@ -70,7 +70,7 @@ class Queue:
         """Adds a job in the open turn, and returns its id. The payload becomes JSON of at most 64 KiB.
 
         `delay` is seconds or a `timedelta`, at most 366 days; a negative one means now. Returns None, and adds nothing, if a job with
-        this `key` is stored or has finished within the queue's `remember`. Concurrent turns can each get the id, though one job is kept.
+        this `key` is stored or has finished within the queue's `remember`. Turns on two nodes can each get the id, though one job is kept.
         Use `turn.lock` or `turn.once` for a decision.
         """
         checked_key = None if key is None else text(key, "the key of a job")

@@ -147,7 +147,7 @@ impl<T> NewJob<T> {
     }
 
     /// Refuses the job if one with this key is stored, or has finished within the queue's `remember`.
-    /// Concurrent turns can each get the id, though one job is kept. Use `turn::lock` or `turn::once` for a decision.
+    /// Turns on two nodes can each get the id, though one job is kept. Use `turn::lock` or `turn::once` for a decision.
     pub fn key(self, key: impl Into<String>) -> Self {
         Self { key: Some(key.into()), ..self }
     }
