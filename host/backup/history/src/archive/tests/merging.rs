@@ -194,13 +194,15 @@ fn a_node_that_handed_over_does_not_undo_a_rollback_by_a_node_that_is_now_revoke
         let world = World::new();
         let first = world.start(1);
         let retiring = world.start(2);
+        let lagging = world.start(3);
         let before = first.write();
         retiring.fetch(&first);
+        lagging.fetch(&first);
         retiring.write();
         first.fetch(&retiring);
         world.clocks.retire(1, 2);
         world.clocks.retire(2, 2);
-        for node in [retiring, first] {
+        for node in [lagging, retiring, first] {
             node.archive();
             node.close();
         }
@@ -208,12 +210,14 @@ fn a_node_that_handed_over_does_not_undo_a_rollback_by_a_node_that_is_now_revoke
         world.restore(1, Some(before)).unwrap();
         world.clocks.facts.lock().get_mut(&id(1)).unwrap().restores[0].intent = intent;
         let rolled_back = world.start(1);
+        rolled_back.write();
+        rolled_back.archive();
         world.clocks.retire(3, 1);
         let successor = world.start(3);
         successor.fetch(&rolled_back);
         rolled_back.close();
         successor.archive();
-        assert_eq!(world.merged(None).unwrap().0, 1, "{intent:?}");
+        assert_eq!(world.merged(None).unwrap().0, 2, "{intent:?}");
     }
 }
 
