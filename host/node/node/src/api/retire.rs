@@ -51,7 +51,12 @@ impl Node {
             Some(inspector) => inspector.remembered_by_peers(text).await,
             None => BTreeMap::new(),
         };
-        former.extend(self.known_nodes().into_iter().flat_map(|known| sightings(known)));
+        for (id, seen) in self.known_nodes().into_iter().flat_map(|known| sightings(known)) {
+            // Only a peer can say when it last saw a node that this one has never seen.
+            if seen.seen_ms > 0 || !former.contains_key(&id) {
+                former.insert(id, seen);
+            }
+        }
         let mut nodes: BTreeMap<_, _> =
             former.iter().map(|(id, seen)| (*id, (seen.name.clone(), "absent"))).collect();
         nodes.extend(self.peers().into_iter().map(|peer| {
