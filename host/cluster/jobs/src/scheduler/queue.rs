@@ -11,7 +11,7 @@ use crate::event::{Effect, Now, Report};
 use crate::homes::Homes;
 use crate::names::{JobId, QueueName};
 use crate::status::Counters;
-use crate::work::{Class, Rules, Task, Work};
+use crate::work::{Class, Rules, Summary, Task, Work};
 
 /// How often a node checks that a schedule has its next occurrence.
 const SCHEDULE_CHECK_MS: u64 = 60_000;
@@ -173,7 +173,7 @@ impl Queue {
     }
 
     /// Drops the occurrences that are not due, if they are of an earlier schedule or were chosen by a clock that was far ahead.
-    /// Adds the next one of the present schedule if none waits, or if this node's own is a later one.
+    /// Adds the next one of the present schedule if none waits, or if only later ones wait and this node is the home of one.
     fn check_schedule(
         &mut self,
         name: &QueueName,
@@ -190,25 +190,28 @@ impl Queue {
         let text = schedule.map(|schedule| schedule.text());
         let latest_ms = schedule.and_then(|it| it.after(plan.now.wall_ms.saturating_add(MAX_CLOCK_LEAD_MS)));
         let next_ms = schedule.and_then(|it| it.after(plan.now.wall_ms));
-        let mut has_next = false;
-        for id in Vec::from_iter(self.index.occurrences().keys().copied()) {
-            let Some(job) = self.index.get(id) else { continue };
-            let is_current = job.schedule == text;
-            let is_own = lanes.iter().any(|(_, home)| *home == job.home);
-            if (!is_current || latest_ms.is_some_and(|latest_ms| job.time_ms > latest_ms))
+        let ids = self.index.occurrences().keys();
+        let jobs = Vec::from_iter(ids.filter_map(|id| Some((*id, self.index.get(*id)?))));
+        let is_current = |job: &Summary| job.schedule == text;
+        let is_own = |job: &Summary| lanes.iter().any(|(_, home)| *home == job.home);
+        let current = || jobs.iter().map(|(_, job)| job).filter(|job| is_current(job));
+        // An overdue occurrence counts too. Otherwise occurrences would pile up in a paused queue.
+        let has_next = current().any(|job| next_ms.is_none_or(|next_ms| job.time_ms <= next_ms));
+        // Without the next one, all occurrences were chosen by a clock that was ahead. Each of their homes adds the next one.
+        // The other nodes do not, because their own clocks may be behind.
+        let adds_next = !has_next && (current().next().is_none() || current().any(is_own));
+        for (id, job) in jobs {
+            // It stays until the next one waits. A node whose clock is still ahead would otherwise add it again.
+            let is_too_late = has_next && latest_ms.is_some_and(|latest_ms| job.time_ms > latest_ms);
+            if (!is_current(&job) || is_too_late)
                 && job.time_ms > plan.now.wall_ms
-                && is_own
+                && is_own(&job)
                 && !self.index.is_busy(id)
             {
                 self.add(name, id, Task::Remove(job), plan);
-            } else {
-                // A clock that was ahead has chosen such an occurrence. It stays, because that clock may be right.
-                let skips_next = is_own && next_ms.is_some_and(|next_ms| job.time_ms > next_ms);
-                // An overdue occurrence counts too. Otherwise occurrences would pile up in a paused queue.
-                has_next |= is_current && !skips_next;
             }
         }
-        if text.is_some() && !has_next {
+        if text.is_some() && adds_next {
             plan.work.schedules.push((name.clone(), rules));
         }
     }

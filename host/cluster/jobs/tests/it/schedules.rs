@@ -122,3 +122,68 @@ fn a_schedule_goes_on_after_a_clock_that_was_far_ahead_is_corrected() {
         assert_eq!((runs, node.counts()), (vec![120, 180], [1, 0, 0]));
     }
 }
+
+/// Gives each node the batches of the others, and then moves its clocks. Returns the occurrences that have run.
+fn minutes_of_all_after(nodes: &mut [Node], ms: u64) -> Vec<u64> {
+    let mut runs = Vec::new();
+    for _ in 0..nodes.len() {
+        let (node, others) = nodes.split_first_mut().unwrap();
+        others.iter().for_each(|other| node.pull(other));
+        runs.extend(minutes_after(node, ms));
+        nodes.rotate_left(1);
+    }
+    runs
+}
+
+fn meet_all(nodes: &mut [Node]) {
+    for _ in 0..nodes.len() {
+        let (node, others) = nodes.split_first_mut().unwrap();
+        others.iter().for_each(|other| node.meet(other));
+        nodes.rotate_left(1);
+    }
+}
+
+#[test]
+fn a_schedule_goes_on_after_a_clock_has_left_occurrences_on_several_homes() {
+    for live in [3, 2, 1] {
+        let mut nodes = Vec::from_iter((1..=3).map(|id| {
+            let mut node = Node::new(id, QueueConfig::default());
+            node.now.wall_ms += HOUR + u64::from(id) * 5 * 60_000;
+            node.config = config("*/5 * * * *");
+            node.declare();
+            node.now.wall_ms = START;
+            node
+        }));
+        assert!(minutes_of_all_after(&mut nodes, 0).is_empty());
+        nodes.truncate(live);
+        meet_all(&mut nodes);
+        let runs = Vec::from_iter((0..92).flat_map(|_| minutes_of_all_after(&mut nodes, 60_000)));
+        assert_eq!(runs, Vec::from_iter((5..=90).step_by(5)), "{live} nodes are live");
+        assert!(nodes.iter().all(|node| node.counts() == [1, 0, 0]));
+    }
+}
+
+#[test]
+fn nodes_do_not_undo_each_others_work_while_a_clock_is_ahead() {
+    for lead_ms in [2 * HOUR, 1000 * HOUR] {
+        let mut nodes = [1, 2].map(|id| Node::new(id, QueueConfig::default()));
+        nodes[1].now.wall_ms += lead_ms;
+        meet_all(&mut nodes);
+        for node in &mut nodes {
+            node.config = config("0 * * * *");
+        }
+        nodes[0].declare();
+        minutes_of_all_after(&mut nodes, 0);
+        nodes[1].declare();
+        let mut runs = Vec::new();
+        for hour in 0..12 {
+            runs.extend((0..5).flat_map(|_| minutes_of_all_after(&mut nodes, HOUR / 10)));
+            let settled = nodes[0].replica.vector();
+            runs.extend((0..4).flat_map(|_| minutes_of_all_after(&mut nodes, HOUR / 10)));
+            assert_eq!(nodes[0].replica.vector(), settled, "hour {hour}, with a lead of {lead_ms} ms");
+            runs.extend(minutes_of_all_after(&mut nodes, HOUR / 10));
+        }
+        runs.sort_unstable();
+        assert!(runs.len() >= 10 && runs.is_sorted_by(|a, b| a < b), "{runs:?}");
+    }
+}
