@@ -104,6 +104,15 @@ impl Clocks {
         };
         Some(ClusterTime::from_offsets(own_ms, &offsets(true), &offsets(false), MAX_CLOCK_SKEW_MS))
     }
+
+    /// Whether a peer's last offset supports `time_ms`, and at most as many contradict it.
+    fn support(&self, time_ms: u64, own_ms: u64) -> bool {
+        let offsets = self.peers.values().filter_map(|clock| clock.offset_ms);
+        let is_close =
+            |offset: &i64| own_ms.saturating_add_signed(*offset).abs_diff(time_ms) <= MAX_CLOCK_SKEW_MS;
+        let (close, far): (Vec<i64>, Vec<i64>) = offsets.partition(is_close);
+        !close.is_empty() && close.len() >= far.len()
+    }
 }
 
 impl Inspector {
@@ -118,6 +127,13 @@ impl Inspector {
                 None => tokio::time::sleep(POLL_INTERVAL).await,
             }
         }
+    }
+
+    /// Whether the peers' clocks, as last measured, support a time that [`cluster_time`](Self::cluster_time) has just returned.
+    /// It is false if this node has measured none since it started, or since its own clock was set.
+    pub fn peers_support(self: &Arc<Self>, time_ms: u64) -> bool {
+        let own_ms = self.read_own_clock();
+        self.clocks.lock().support(time_ms, own_ms)
     }
 
     /// Reads this node's wall clock. If it was set, measures the peers' clocks again.
@@ -188,6 +204,21 @@ mod tests {
         assert_eq!(clocks.time(NOW, now).unwrap().now_ms, NOW - HOUR);
         clocks.due(&BTreeSet::new(), &BTreeSet::new(), now);
         assert_eq!(clocks.time(NOW, now).unwrap().now_ms, NOW);
+    }
+
+    #[test]
+    fn absent_peers_support_a_time_until_the_own_clock_is_set() {
+        assert!(!Clocks::default().support(NOW, NOW));
+        let now = Instant::now();
+        let mut clocks = ahead(now);
+        clocks.due(&BTreeSet::new(), &BTreeSet::from(PEERS), now);
+        assert!(clocks.support(NOW - HOUR, NOW));
+        assert!(!clocks.support(NOW, NOW));
+
+        let jumped_ms = NOW + 48 * HOUR;
+        clocks.note_own(jumped_ms, now);
+        let time = clocks.time(jumped_ms, now).unwrap();
+        assert!(!clocks.support(time.now_ms, jumped_ms));
     }
 
     #[test]
