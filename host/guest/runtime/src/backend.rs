@@ -78,6 +78,12 @@ pub trait Backend: Send + Sync + 'static {
         Ok(ClusterTime::alone(self.replica().await?.now_ms()))
     }
 
+    /// How far [`Backend::cluster_time`] is ahead of this machine's clock. It is asked whenever a guest reads the wall clock, so it
+    /// must not wait.
+    fn clock_correction_ms(&self) -> i64 {
+        0
+    }
+
     /// Waits until the node has stored the [scope](numax_jobs::Scope) of new jobs, or has found that it may not.
     async fn prepare_job_scope(&self) {}
 

@@ -569,6 +569,10 @@ impl Backend for Node {
         })
     }
 
+    fn clock_correction_ms(&self) -> i64 {
+        self.inspector().map_or(0, |inspector| inspector.clock_correction_ms())
+    }
+
     fn tables_folder(&self) -> Option<std::path::PathBuf> {
         Some(self.datastore().join("tables"))
     }

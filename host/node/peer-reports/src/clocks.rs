@@ -51,14 +51,28 @@ impl PeerClock {
 impl Clocks {
     /// Takes a reading of the wall clock. If that clock was set, forgets all offsets and returns true.
     fn note_own(&mut self, own_ms: u64, now: Instant) -> bool {
-        let was_set = self.own.replace((now, own_ms)).is_some_and(|(before, before_ms)| {
-            let expected_ms = before_ms.saturating_add(now.duration_since(before).as_millis() as u64);
-            own_ms.abs_diff(expected_ms) > CLOCK_TOLERANCE_MS
-        });
+        let was_set = self.was_set(own_ms, now);
+        self.own = Some((now, own_ms));
         if was_set {
             self.peers.clear();
         }
         was_set
+    }
+
+    /// Whether the wall clock has moved against the monotonic clock since the last reading.
+    fn was_set(&self, own_ms: u64, now: Instant) -> bool {
+        self.own.is_some_and(|(before, before_ms)| {
+            let expected_ms = before_ms.saturating_add(now.duration_since(before).as_millis() as u64);
+            own_ms.abs_diff(expected_ms) > CLOCK_TOLERANCE_MS
+        })
+    }
+
+    /// How far the cluster's time is ahead of this node's clock, or 0 if that is not known.
+    fn correction_ms(&self, own_ms: u64, now: Instant) -> i64 {
+        if self.peers.values().all(PeerClock::agrees) || self.was_set(own_ms, now) {
+            return 0;
+        }
+        self.time(own_ms, now).map_or(0, |time| time.now_ms.wrapping_sub(own_ms).cast_signed())
     }
 
     /// Notes that a linked peer is being asked.
@@ -127,6 +141,12 @@ impl Inspector {
                 None => tokio::time::sleep(POLL_INTERVAL).await,
             }
         }
+    }
+
+    /// How far [`cluster_time`](Self::cluster_time) is ahead of this node's clock. It never waits, and is 0 until the peers reply.
+    pub fn clock_correction_ms(&self) -> i64 {
+        let clocks = self.clocks.lock();
+        clocks.correction_ms(self.node.replica.now_ms(), Instant::now())
     }
 
     /// Whether the peers' clocks, as last measured, support a time that [`cluster_time`](Self::cluster_time) has just returned.
@@ -219,6 +239,14 @@ mod tests {
         clocks.note_own(jumped_ms, now);
         let time = clocks.time(jumped_ms, now).unwrap();
         assert!(!clocks.support(time.now_ms, jumped_ms));
+    }
+
+    #[test]
+    fn a_correction_ends_as_soon_as_the_own_clock_is_set() {
+        let now = Instant::now();
+        let clocks = ahead(now);
+        assert_eq!(clocks.correction_ms(NOW, now), -(HOUR as i64));
+        assert_eq!(clocks.correction_ms(NOW - HOUR, now), 0);
     }
 
     #[test]

@@ -51,7 +51,7 @@ pub(super) fn new_store(
     };
     let errors = LineLog::new(grant.clone(), "stderr");
     let is_command = !matches!(stdio, Stdio::Log);
-    let mut context = wasi::context(grant, stdio, &errors, deterministic.as_ref());
+    let mut context = wasi::context(grant, runtime.backend(), stdio, &errors, deterministic.as_ref());
     let stdin = if is_command { module.stdin() } else { &wasi::Stdin::Empty };
     stdin.connect(&mut context, grant.policy());
     context.envs(module.env()).args(module.args());

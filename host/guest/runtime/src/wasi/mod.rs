@@ -34,10 +34,11 @@ pub use protected_paths::{Guarded, Paths};
 pub use stdin::Stdin;
 pub(crate) use stdio::LineLog;
 
+use crate::backend::Backend;
 use crate::deterministic::Deterministic;
 use crate::grant::ModuleGrant;
 use bytes::Bytes;
-use clocks::Stopped;
+use clocks::{ClusterClock, Stopped};
 use pipe::Pipe;
 use std::sync::Arc;
 use throttle::Throttled;
@@ -63,12 +64,14 @@ pub(crate) enum Stdio {
 /// A context for one instance of a module; in a run that repeats, with that run's time and randomness.
 pub(crate) fn context(
     grant: &Arc<ModuleGrant>,
+    backend: &Arc<dyn Backend>,
     stdio: Stdio,
     errors: &LineLog,
     deterministic: Option<&Arc<Deterministic>>,
 ) -> WasiCtxBuilder {
     let mut b = WasiCtxBuilder::new();
     b.max_random_size(MAX_RANDOM);
+    b.wall_clock(ClusterClock(backend.clone()));
     if let Some(world) = deterministic {
         world.rule(&mut b, grant.policy().time());
     }

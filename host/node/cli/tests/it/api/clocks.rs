@@ -1,6 +1,7 @@
-//! Expiring values and `once` on real nodes, one of which has a wrong clock.
+//! Expiring values, `once` and the guests' time on real nodes, one of which has a wrong clock.
 
 use std::process::Command;
+use std::time::UNIX_EPOCH;
 
 use serde_json::{Value, json};
 
@@ -86,4 +87,22 @@ fn one_wrong_clock_among_three_changes_no_deadline_and_does_not_stop_once() {
     std::io::Write::write_all(&mut clock, &(-2 * HOUR_MS * 1_000_000).to_ne_bytes()).unwrap();
     once_works(&wrong, "third");
     once_works(&right, "fourth");
+}
+
+#[test]
+fn a_guest_on_the_wrong_clock_reads_the_time_of_the_majority() {
+    let Some(site) = site() else { return };
+    site.write("app.wasm", guest("examples/calls"));
+    site.write("app.policy.toml", "[capabilities]\nnetwork.serve = true\ntime = true\n");
+    let right = start(&site, "a", 0, None);
+    let _third = start(&site, "c", 0, Some(&right));
+    let wrong = start(&site, "b", 2 * HOUR_MS, Some(&right));
+
+    until("the guest's clock is corrected", || {
+        let body = "wasi:clocks/wall-clock#wall-now";
+        let head = format!("POST / HTTP/1.0\r\nhost: test\r\ncontent-length: {}\r\n\r\n", body.len());
+        let reply = send(&wrong.listener("http"), &head, body.as_bytes());
+        let true_seconds = UNIX_EPOCH.elapsed().unwrap().as_secs();
+        reply.status == 200 && reply.json().as_u64().unwrap().abs_diff(true_seconds) < 600
+    });
 }
