@@ -59,7 +59,6 @@ async fn bad_names_take_no_lock() {
     let long = format!("lock=a,{}", "x".repeat(1025));
     for (steps, words) in [
         ("lock-many=101", "more than 100 locks"),
-        ("here=x;lock-many=100", "more than 100 locks"),
         ("lock=a,", "is empty"),
         ("lock=a,__nx/once/k", "reserved"),
         (&long, "1024"),
@@ -68,6 +67,8 @@ async fn bad_names_take_no_lock() {
         let said = run(&server, &format!("{steps};sleep")).await;
         assert!(said.starts_with("invalid: ") && said.contains(words), "{said}");
     }
+    let said = run(&server, "here=x;lock-many=100").await;
+    assert!(said.starts_with("invalid: ") && said.contains("more than 100 locks"), "{said}");
     assert!(cluster.get(|state| state.keys.is_empty()));
     assert_eq!(run(&server, "here=7;lock-many=100").await, "");
 }
