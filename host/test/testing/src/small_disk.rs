@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use numax_os::files::{Space, reserve};
 use tempfile::TempDir;
 
 /// The file that takes up the space. A datastore has no file of this name.
@@ -72,8 +73,19 @@ impl SmallDisk {
         let file = File::options().create(true).append(true).open(self.root.join(FILLER));
         let file = file.expect("cannot open the filler");
         for step in [4 << 20, 256 << 10, 4 << 10] {
-            while let Ok(true) = grow(&file, step, leave) {}
+            while let Ok(true) = self.grow(&file, step, leave) {}
         }
+    }
+
+    /// Allocates `step` more bytes, unless fewer than `leave` bytes would stay free.
+    fn grow(&self, file: &File, step: u64, leave: u64) -> io::Result<bool> {
+        if Space::of(&self.root)?.free < leave + step {
+            return Ok(false);
+        }
+        let end = file.metadata()?.len();
+        reserve(file, end, step)?;
+        file.set_len(end + step)?;
+        Ok(true)
     }
 
     /// Gives back what [`SmallDisk::fill`] has taken.
@@ -87,22 +99,6 @@ impl Drop for SmallDisk {
         // The unmount is lazy, because a test that has failed may still have files open.
         let _ = call(Command::new("umount").arg("-l").arg(&self.root));
     }
-}
-
-/// Allocates `step` more bytes, unless fewer than `leave` bytes would stay free.
-#[cfg(target_os = "linux")]
-fn grow(file: &File, step: u64, leave: u64) -> io::Result<bool> {
-    let space = rustix::fs::fstatvfs(file)?;
-    if space.f_bavail * space.f_frsize < leave + step {
-        return Ok(false);
-    }
-    rustix::fs::fallocate(file, rustix::fs::FallocateFlags::empty(), file.metadata()?.len(), step)?;
-    Ok(true)
-}
-
-#[cfg(not(target_os = "linux"))]
-fn grow(_: &File, _: u64, _: u64) -> io::Result<bool> {
-    Err(io::ErrorKind::Unsupported.into())
 }
 
 fn call(command: &mut Command) -> io::Result<()> {
