@@ -141,7 +141,7 @@ mod tests {
     fn an_sdk_affects_itself_and_the_builder_and_the_wit_affects_everything() {
         let affected = affected_by("sdk-go/numax.go");
         assert_eq!(affected.sdks, [Language::Go]);
-        assert!(affected.packages.contains("numax-builder") && !affected.packages.contains("numax-runtime"));
+        assert!(affected.packages.contains("numax-builder") && !affected.packages.contains("numax-crdt"));
         assert_eq!(affected_by("wit/turn.wit").packages.len(), packages().unwrap().len());
     }
 }
