@@ -62,10 +62,9 @@ pub(crate) fn put_held<E: From<OpenError> + From<KvError>>(
 }
 
 /// The new rows may lack attempts that this node has voted for. Without its seat, it catches up with other voters before it votes again.
-/// They may also lack batches that it wrote under a lock. Without its lineage, it catches up with all members before it frees that lock.
 fn forget_votes(disk: &FsDisk) -> Result<(), DiskError> {
     for name in disk.list("")? {
-        if name == numax_claims::SEAT_FILE || name == numax_claims::LINEAGE_FILE {
+        if name == numax_claims::SEAT_FILE {
             disk.remove(&name)?;
         }
     }

@@ -12,9 +12,6 @@ pub const TIMEOUT_MS: u64 = 5_000;
 /// The file in a datastore's folder that holds its [`Seat`]. A tool that replaces the rows must delete it first.
 pub const SEAT_FILE: &str = "voter.json";
 
-/// The file in a datastore's folder that holds its lineage for cluster locks. The same tools must delete it.
-pub const LINEAGE_FILE: &str = "lineage.json";
-
 /// The names of the voters. Their order does not matter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VoterList(BTreeSet<String>);

@@ -42,7 +42,7 @@ pub enum Event {
     Claim(u64, Request),
     /// Removes an attempt that this node holds, unless a voter reports its mark. It ends with an [`Effect::Done`] of this number.
     Evict(u64, Key, Entry),
-    /// Asks whether a majority has synced these batches, and still holds the mark of a lock's attempt. The batches must cover the
+    /// Asks whether a majority has synced these batches, and still holds the mark of an attempt. The batches must cover the
     /// mark. It ends with an [`Effect::Done`] of this number.
     Confirm(u64, Key, AttemptId, VersionVector),
     /// Waits until a majority has synced these batches, and this node has applied all that those voters had then. It ends with an
@@ -87,8 +87,10 @@ pub enum Outcome {
     Won(Dot),
     /// This attempt has won a lock's key. A majority stores its mark, and this node stores the batch that confirms the mark.
     Held(AttemptId, Dot),
-    /// The result of an [`Event::Confirm`]: a majority has synced the batches, and holds the mark. It also ends an [`Event::Sync`].
+    /// The result of an [`Event::Confirm`]: a majority has synced the batches, and holds the mark.
     Confirmed,
+    /// The result of an [`Event::Sync`], with the heads of the majority. During a state transfer the rows may not cover them yet.
+    Synced(VersionVector),
     /// Another owner has the key, or is claiming a lock's key. For an eviction: the attempt was won, and stays. For a confirmation:
     /// the mark was removed.
     Taken,

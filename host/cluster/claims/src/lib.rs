@@ -10,7 +10,7 @@
 //! replicated rows, so the messages here carry only questions and answers.
 //!
 //! Cluster locks use the same vote on [keys of their own](rows::is_lock). Such a claim never waits for a rival, and ends with
-//! [`Outcome::Held`] after two rounds. Its third round is [`Event::Confirm`], which the holder may repeat.
+//! [`Outcome::Held`] after two rounds. The holder then confirms its turns with [`Event::Confirm`].
 //!
 //! No rule depends on a clock for its safety. Timeouts only decide when a node gives up or tries something else.
 //! `docs/design/claims.md` gives the argument for each rule.
@@ -30,7 +30,7 @@ mod routes;
 pub mod rows;
 mod store;
 
-pub use config::{Config, LINEAGE_FILE, Planted, SEAT_FILE, Seat, TIMEOUT_MS, VoterList};
+pub use config::{Config, Planted, SEAT_FILE, Seat, TIMEOUT_MS, VoterList};
 pub use conflicts::Conflicts;
 pub use event::{Effect, Event, Outcome, Request};
 pub use handover::Handover;

@@ -26,6 +26,9 @@ pub const MAX_TTL_MS: u64 = 3_650 * 86_400_000;
 /// What the keys of cluster locks begin with.
 pub const LOCK_PREFIX: &str = "__nx/locks/";
 
+/// What the keys begin with that say where a session of locks ends. Voters accept no other reserved keys than those of locks.
+pub const END_PREFIX: &str = "__nx/locks//end/";
+
 /// The number of rows that are read at once.
 const PAGE: usize = 256;
 
@@ -111,6 +114,11 @@ impl Entry {
 #[must_use]
 pub fn is_lock(key: &Key) -> bool {
     key.as_bytes().starts_with(LOCK_PREFIX.as_bytes())
+}
+
+/// Whether a claim of this key is a hold, which has rules of its own in the vote. The end of a session is an ordinary claim.
+pub(crate) fn is_hold(key: &Key) -> bool {
+    is_lock(key) && !key.as_bytes().starts_with(END_PREFIX.as_bytes())
 }
 
 /// Checks the arguments of a claim.
@@ -201,6 +209,15 @@ fn read_rows(draft: &Draft, key: &Key) -> Result<Vec<(Bytes, Bytes)>, DraftError
             None => return Ok(rows),
         }
     }
+}
+
+/// Writes an attempt with a confirmed mark, without a vote. It is for a key that nobody else can want.
+///
+/// # Errors
+/// See [`DraftError`].
+pub fn put_won(draft: &mut Draft, key: &Key, entry: &Entry) -> Result<(), DraftError> {
+    let put = |part| draft.named_put(Kind::CLAIMS, key, &entry.id.row(part), entry.value(part));
+    [ATTEMPT, MARK].into_iter().try_for_each(put)
 }
 
 /// Removes the marked attempts of `owner`, confirmed or not, and returns whether there was one. A call that ends with a miss can be repeated.

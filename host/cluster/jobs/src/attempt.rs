@@ -88,6 +88,15 @@ impl Attempt {
         })
     }
 
+    /// Whether this attempt repeats one that has ended the job after all. That happens if the earlier one's last turn held a cluster
+    /// lock, and was published only by a takeover.
+    ///
+    /// # Errors
+    /// See [`DraftError`].
+    pub fn is_superseded(&self, draft: &mut Draft) -> Result<bool, DraftError> {
+        Ok(self.number > 1 && !draft.as_system(|draft| Rows::read(draft, &self.name))?.has(self.token))
+    }
+
     /// The job's rows, unless it was removed, in the open turn or before.
     pub(crate) fn rows(&self, draft: &mut Draft) -> Result<Option<Rows>, DraftError> {
         let rows = Rows::read(draft, &self.name)?;

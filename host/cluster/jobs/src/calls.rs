@@ -26,8 +26,6 @@ pub struct NewJob {
     pub token: u64,
     /// The span that enqueues it, if that is sampled.
     pub trace: Option<Trace>,
-    /// Whether the turn holds a cluster lock. See also [`require_majority`].
-    pub needs_majority: bool,
 }
 
 impl NewJob {
@@ -66,7 +64,7 @@ pub fn enqueue(draft: &mut Draft, new: &NewJob, now_ms: u64) -> Result<bool, Dra
         replaces: None,
         trace: new.trace,
         is_occurrence: false,
-        needs_majority: new.needs_majority,
+        needs_majority: false,
         public_id: None,
     };
     draft.as_system(|draft| add(draft, &new.name, job, now_ms))
@@ -87,27 +85,6 @@ pub(crate) fn add(draft: &mut Draft, name: &JobName, mut job: Job, now_ms: u64) 
     job.public_id = Scope::read(draft)?.map(|scope| scope.public_id(name));
     // A default is dropped at the commit if the key has been stored meanwhile.
     draft.map_set_default(&key, JOB_FIELD, job.encode()).map(|()| true)
-}
-
-/// Makes a job that this turn has enqueued wait for a majority of the voters. It is for a turn that takes a cluster lock later.
-///
-/// # Errors
-/// See [`enqueue`].
-pub fn require_majority(draft: &mut Draft, name: &JobName) -> Result<(), DraftError> {
-    let key = name.key()?;
-    draft.as_system(|draft| {
-        let committed = draft.map_writes(&key, JOB_FIELD)?;
-        let own =
-            draft.map_get(&key, JOB_FIELD)?.filter(|own| committed.iter().all(|write| write.value != *own));
-        let Some(job) = own.and_then(|own| Job::decode(own).ok()).filter(|job| !job.needs_majority) else {
-            return Ok(());
-        };
-        if job.replaces.is_none() && !committed.is_empty() {
-            // Another turn has stored the key, so the commit drops this write.
-            return Ok(());
-        }
-        draft.map_set(&key, JOB_FIELD, Job { needs_majority: true, ..job }.encode())
-    })
 }
 
 /// Removes a job, and frees its key. Returns whether it was stored. A running attempt continues.

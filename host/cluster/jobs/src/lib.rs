@@ -29,7 +29,7 @@ mod work;
 
 pub use announcement::Announcement;
 pub use attempt::{Attempt, Outcome};
-pub use calls::{NewJob, cancel, enqueue, has_rows, is_paused, require_majority, retry, set_paused};
+pub use calls::{NewJob, cancel, enqueue, has_rows, is_paused, retry, set_paused};
 pub use changes::{Changes, WRITER};
 pub use config::{Config, Need, QueueConfig};
 pub use event::{Effect, Event, Facts, Now, Report};

@@ -2,12 +2,14 @@
 //!
 //! [`Locks::step`] takes the time and an [`Event`] and gives [`Effect`]s. It reads no clock, disk or socket, so a node and the
 //! simulator run the same code. [`Locks`] contains the [vote](numax_claims::Claims), and passes its events and effects through.
-//! [`read`] and [`Release`] carry out the effects that need a datastore.
+//! [`Query`] and [`Edit`] carry out the effects that need a datastore.
 //!
-//! The *node* claims a lock's key. It then has a *hold*, under which it grants the lock to one local turn after another. A turn's
-//! output waits until a majority has synced the hold's batches. The release is an ordinary batch, so it depends on all of them.
+//! A process that locks has a *session*. It claims a lock's key for that session, and then has a *hold*, under which it grants the
+//! lock to one local turn after another. A turn's batch is only a [proposal](numax_replica::Proposal). The holder publishes it once
+//! a majority has synced it and still knows the session. Any node can end a session by a *takeover*, which decides its proposals
+//! and frees its names.
 //!
-//! No rule frees a lock because time has passed. `docs/design/locks.md` gives the argument for each rule.
+//! Time decides only when a takeover starts. `docs/design/locks.md` gives the argument for each rule.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(not(test), warn(clippy::indexing_slicing))]
@@ -19,9 +21,9 @@ mod owner;
 mod protocol;
 mod store;
 
-pub use config::{Config, HOLD_MS, Planted};
-pub use event::{Effect, Event, MAX_CALL, Membership, Report, Request};
+pub use config::{Config, Planted};
+pub use event::{Effect, Ending, Event, Failure, MAX_CALL, Membership, Refusal, Report, Request};
 pub use message::Message;
 pub use owner::{Owner, key_of, name_of};
 pub use protocol::{Counters, HolderState, Locks};
-pub use store::{Found, Release, read};
+pub use store::{Edit, Found, Query, SessionRows};

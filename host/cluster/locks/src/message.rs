@@ -7,14 +7,13 @@
 //! message = 'L' | sender (origin) | number | hops (1 byte) | 0, or 1 and the receiver | kind (1 byte) | fields
 //! wait    = 0 | key
 //! next    = 1 | key | nodes
-//! ask     = 2 | round | nodes
-//! answer  = 3 | round | nodes | version vector
+//! busy    = 4 | key                 kinds 2 and 3 are taken by nodes of older releases
 //! ```
 
 use bytes::Bytes;
 use numax_crdt::codec::{Reader, put_bytes, put_origin, put_varint};
 use numax_crdt::limits::MAX_KEY;
-use numax_crdt::{CodecError, Key, NodeId, Origin, VersionVector};
+use numax_crdt::{CodecError, Key, NodeId, Origin};
 
 const TAG: u8 = b'L';
 const WHAT: &str = "locks message";
@@ -42,10 +41,8 @@ pub(crate) enum Body {
     Wait(Key),
     /// "I have released this lock, or no longer want it. These nodes wait for it, in this order."
     Next(Key, Vec<NodeId>),
-    /// "Once you know that these nodes are retired, tell me what you have."
-    Ask { round: u64, retired: Vec<NodeId> },
-    /// The answer: the members that the sender knows, and what covers its batches.
-    Answer { round: u64, members: Vec<NodeId>, batches: VersionVector },
+    /// "A turn is still running under my hold on this lock."
+    Busy(Key),
 }
 
 impl Message {
@@ -72,16 +69,9 @@ impl Message {
                 put_bytes(&mut out, key.as_bytes());
                 put_nodes(&mut out, nodes);
             }
-            Body::Ask { round, retired } => {
-                out.push(2);
-                put_varint(&mut out, *round);
-                put_nodes(&mut out, retired);
-            }
-            Body::Answer { round, members, batches } => {
-                out.push(3);
-                put_varint(&mut out, *round);
-                put_nodes(&mut out, members);
-                batches.encode_into(&mut out);
+            Body::Busy(key) => {
+                out.push(4);
+                put_bytes(&mut out, key.as_bytes());
             }
         }
         out.into()
@@ -107,12 +97,7 @@ impl Message {
         let body = match input.u8(WHAT)? {
             0 => Body::Wait(key(input)?),
             1 => Body::Next(key(input)?, nodes(input)?),
-            2 => Body::Ask { round: input.varint(WHAT)?, retired: nodes(input)? },
-            3 => Body::Answer {
-                round: input.varint(WHAT)?,
-                members: nodes(input)?,
-                batches: VersionVector::read(input)?,
-            },
+            4 => Body::Busy(key(input)?),
             _ => return Err(MALFORMED),
         };
         Ok(Self { from, number, hops, to, body })
@@ -126,9 +111,8 @@ impl Message {
         let key = crate::key_of("m", "k").unwrap_or(Key::EMPTY);
         let bodies = [
             (Some(node), Body::Wait(key.clone())),
-            (Some(node), Body::Next(key, vec![node])),
-            (None, Body::Ask { round: 4, retired: vec![node] }),
-            (Some(node), Body::Answer { round: 4, members: vec![node], batches: VersionVector::new() }),
+            (Some(node), Body::Next(key.clone(), vec![node])),
+            (None, Body::Busy(key)),
         ];
         bodies.into_iter().map(|(to, body)| Self { from, number: 2, hops: 3, to, body }).collect()
     }
@@ -153,12 +137,8 @@ mod tests {
     use super::*;
 
     /// The bytes of the examples after their common start. `N` stands for the node id.
-    const GOLDEN: [&[u8]; 4] = [
-        b"\x01N\0\x0e__nx/locks/m/k",
-        b"\x01N\x01\x0e__nx/locks/m/k\x01N",
-        b"\0\x02\x04\x01N",
-        b"\x01N\x03\x04\x01N\0",
-    ];
+    const GOLDEN: [&[u8]; 3] =
+        [b"\x01N\0\x0e__nx/locks/m/k", b"\x01N\x01\x0e__nx/locks/m/k\x01N", b"\0\x04\x0e__nx/locks/m/k"];
 
     #[test]
     fn the_bytes_never_change_and_only_whole_messages_are_read() {

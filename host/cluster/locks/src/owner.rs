@@ -1,16 +1,23 @@
-//! The key and the owner of a lock's claim.
+//! The keys of locks and sessions, and the owner of a lock's claim.
 //!
 //! ```text
-//! key   = __nx/locks/MODULE/NAME
-//! owner = 1/NODE/LINEAGE/RUN/NUMBER        the format, the node id, and three hexadecimal numbers
+//! SESSION = NODE/START                       the node id, and a hexadecimal number
+//! lock    = __nx/locks/MODULE/NAME           a claim whose owner is 2/SESSION/NUMBER
+//! session = __nx/locks//session/SESSION      a claim that needs no vote; its removal seals the session
+//! end     = __nx/locks//end/SESSION          a claim whose owner is the number of the session's last batch, in decimal
 //! ```
 
 use std::fmt;
 
-use numax_claims::rows::LOCK_PREFIX;
-use numax_crdt::{Key, NodeId};
+use numax_claims::AttemptId;
+use numax_claims::rows::{END_PREFIX, LOCK_PREFIX};
+use numax_crdt::{Key, Origin};
+use numax_replica::{parse_session, session_name};
 
-const FORMAT: &str = "1";
+const FORMAT: &str = "2/";
+
+/// What the keys of sessions and their ends begin with. No module has an empty name.
+pub(crate) const SESSIONS: &str = "__nx/locks//";
 
 /// The key of a module's lock. None if it would be too long.
 #[must_use]
@@ -24,50 +31,58 @@ pub fn name_of(key: &Key) -> Option<(&str, &str)> {
     key.as_str()?.strip_prefix(LOCK_PREFIX)?.split_once('/')
 }
 
+/// The key and the attempt of a session's row.
+pub(crate) fn session_row(session: Origin) -> (Key, AttemptId) {
+    let key = Key::new(format!("{SESSIONS}session/{}", session_name(session))).unwrap_or(Key::EMPTY);
+    (key, AttemptId { run: session.start, number: 0 })
+}
+
+pub(crate) fn end_key(session: Origin) -> Key {
+    Key::new(format!("{END_PREFIX}{}", session_name(session))).unwrap_or(Key::EMPTY)
+}
+
 /// Who has claimed a lock. No two claims have the same owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Owner {
-    /// The node.
-    pub node: NodeId,
-    /// See [`Config::lineage`](crate::Config::lineage).
-    pub lineage: u64,
-    /// The random number of the node's process.
-    pub run: u64,
-    /// The claim's number in that process.
+    /// The session.
+    pub session: Origin,
+    /// The claim's number in that session.
     pub number: u64,
 }
 
 impl Owner {
-    /// Reads the owner of an [entry](numax_claims::Entry). None for another format, whose claim only an operator can release.
+    /// Reads the owner of an [entry](numax_claims::Entry). None for another format, whose claim is never taken over.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
-        let [FORMAT, node, lineage, run, number] = Vec::from_iter(text.split('/'))[..] else { return None };
-        let hex = |digits| u64::from_str_radix(digits, 16).ok();
-        Some(Self { node: node.parse().ok()?, lineage: hex(lineage)?, run: hex(run)?, number: hex(number)? })
+        let (session, number) = text.strip_prefix(FORMAT)?.rsplit_once('/')?;
+        Some(Self { session: parse_session(session)?, number: u64::from_str_radix(number, 16).ok()? })
     }
 }
 
 impl fmt::Display for Owner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{FORMAT}/{}/{:x}/{:x}/{:x}", self.node, self.lineage, self.run, self.number)
+        write!(f, "{FORMAT}{}/{:x}", session_name(self.session), self.number)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use numax_crdt::NodeId;
 
-    /// This text is format 1. Every later release must read it, so do not change it.
+    /// These texts are format 2. Every later release must read them, so do not change them.
     #[test]
     fn the_stored_form_never_changes() {
-        let text = "1/0707070707070707070707070707070707070707070707070707070707070707/ff/10/3";
-        let owner = Owner { node: NodeId([7; 32]), lineage: 255, run: 16, number: 3 };
-        assert_eq!((Owner::parse(text), owner.to_string().as_str()), (Some(owner), text));
-        assert_eq!([Owner::parse(&text.replacen('1', "2", 1)), Owner::parse("ada")], [None, None]);
+        let node = "07".repeat(32);
+        let session = Origin { node: NodeId([7; 32]), start: 255 };
+        let owner = Owner { session, number: 16 };
+        assert_eq!(owner.to_string(), format!("2/{node}/ff/10"));
+        assert_eq!(Owner::parse(&owner.to_string()), Some(owner));
+        assert_eq!([Owner::parse(&format!("1/{node}/ff/10/3")), Owner::parse("ada")], [None, None]);
+        assert_eq!(session_row(session).0.as_str(), Some(&*format!("__nx/locks//session/{node}/ff")));
+        assert_eq!(end_key(session).as_str(), Some(&*format!("__nx/locks//end/{node}/ff")));
         let key = key_of("shop", "event/7").unwrap();
-        assert_eq!(
-            (key.as_str(), name_of(&key)),
-            (Some("__nx/locks/shop/event/7"), Some(("shop", "event/7")))
-        );
+        assert_eq!(key.as_str(), Some("__nx/locks/shop/event/7"));
+        assert_eq!(name_of(&key), Some(("shop", "event/7")));
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use numax_crdt::{NodeId, Origin, Range, VersionVector};
 
+use crate::proposals::{BrokenSession, Proposal};
 use crate::rows::{
     name,
     shared::Shared,
@@ -98,6 +99,17 @@ impl Reader {
     /// Locks an upload for clean-up. None while this process writes or removes it.
     pub fn lock_upload(&self, id: UploadId) -> Option<UploadGuard> {
         self.shared.uploads.remove(id)
+    }
+
+    /// The last undecided proposal of a session. That session's drafts can have read it and all before it.
+    ///
+    /// # Errors
+    /// See [`BrokenSession`].
+    pub fn undecided(&self, session: Origin) -> Result<Option<Proposal>, BrokenSession> {
+        match self.shared.state().layers.get(&session) {
+            Some(layer) if layer.is_broken => Err(BrokenSession),
+            layer => Ok(layer.and_then(|layer| layer.last)),
+        }
     }
 
     /// Whether reads see a batch. What a state transfer brings counts only at its end.

@@ -32,7 +32,7 @@ pub trait Host: Send + Sync + 'static {
 #[async_trait::async_trait]
 pub trait Members: Send + Sync + 'static {
     /// The present membership. It must not block.
-    fn membership(&self, replica: &Replica) -> Option<Membership>;
+    fn membership(&self) -> Option<Membership>;
 
     /// The time by which the node sets deadlines.
     async fn time(&self) -> Option<ClusterTime>;

@@ -8,7 +8,6 @@
 
 mod conflicts;
 mod host;
-mod lineage;
 mod lock_driver;
 mod seat_file;
 mod service;

@@ -4,23 +4,26 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use futures_util::future::{BoxFuture, FutureExt};
-use numax_crdt::{Dot, Key, VersionVector};
-use numax_locks::{Effect, Event, Found, Locks, Membership, Release, Report, Request};
-use numax_replica::{Draft, Replica};
+use numax_crdt::{Origin, VersionVector};
+use numax_locks::{
+    Edit, Effect, Ending, Event, Failure, Found, Locks, Membership, Query, Refusal, Report, Request,
+};
+use numax_replica::Replica;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use crate::STOPPED;
 use crate::host::Members;
-use crate::lineage::Lineage;
 use crate::storage::with_draft;
 
-pub(crate) type Reply = oneshot::Sender<Result<(), String>>;
+type Grant = oneshot::Sender<Result<Origin, Refusal>>;
+type Decision = oneshot::Sender<Result<(), Failure>>;
 
 pub(crate) enum LockCall {
-    Lock(u64, Request, Reply),
-    Finish(u64, Option<Dot>, Reply),
+    Lock(u64, Request, Grant),
+    Finish(u64, Ending, Decision),
     Cancel(u64),
+    TakeOver(Origin),
     /// With the reason, and the milliseconds for which open confirmations may go on. The reply is sent when the call is taken.
     Close(String, u64, oneshot::Sender<()>),
     Reopen,
@@ -31,59 +34,59 @@ pub(crate) enum LockCall {
 /// What the task shares with the rest of the node.
 #[derive(Default)]
 pub(crate) struct Shared {
-    /// Unset outside a cluster, where no lock of another node or lineage is ever recovered.
+    /// Unset outside a cluster, where all other nodes count as down.
     pub(crate) members: OnceLock<Box<dyn Members>>,
     /// The result of the last read of all locks, with the membership at that time.
     pub(crate) surveyed: Mutex<(Found, Membership)>,
+    /// The node whose session this one has last taken over, and when, in Unix milliseconds.
+    pub(crate) last_takeover: Mutex<Option<(String, u64)>>,
 }
 
 impl Shared {
-    fn membership(&self, replica: &Replica) -> Option<Membership> {
-        self.members.get()?.membership(replica)
+    /// None once the cluster has stopped.
+    fn membership(&self) -> Option<Membership> {
+        self.members.get().map_or_else(|| Some(Membership::default()), |members| members.membership())
     }
 }
 
 pub(crate) struct LockDriver {
     protocol: Arc<Mutex<Locks>>,
     replica: Replica,
-    lineage: Arc<Lineage>,
     shared: Arc<Shared>,
-    /// Where each turn waits for its lock, or for its confirmation.
-    replies: BTreeMap<u64, Reply>,
+    /// Where each turn waits for its lock.
+    grants: BTreeMap<u64, Grant>,
+    /// Where each turn waits for its confirmation.
+    decisions: BTreeMap<u64, Decision>,
 }
 
 impl LockDriver {
-    pub(crate) fn new(
-        protocol: Arc<Mutex<Locks>>,
-        replica: Replica,
-        lineage: Arc<Lineage>,
-        shared: Arc<Shared>,
-    ) -> Self {
-        Self { protocol, replica, lineage, shared, replies: BTreeMap::new() }
+    pub(crate) fn new(protocol: Arc<Mutex<Locks>>, replica: Replica, shared: Arc<Shared>) -> Self {
+        Self { protocol, replica, shared, grants: BTreeMap::new(), decisions: BTreeMap::new() }
     }
 
     /// Returns the event for a call. A caller that has left needs no reply.
     pub(crate) fn take(&mut self, now: u64, call: LockCall) -> Option<Event> {
         Some(match call {
             LockCall::Lock(turn, request, reply) => {
-                self.replies.insert(turn, reply);
+                self.grants.insert(turn, reply);
                 Event::Lock(turn, request)
             }
-            LockCall::Finish(turn, batch, reply) => {
-                self.replies.insert(turn, reply);
-                Event::Finish(turn, VersionVector::from_iter(batch.map(|batch| (batch.origin, batch.seq))))
+            LockCall::Finish(turn, ending, reply) => {
+                self.decisions.insert(turn, reply);
+                Event::Finish(turn, ending)
             }
             LockCall::Cancel(turn) => {
-                self.replies.remove(&turn);
+                self.grants.remove(&turn);
                 Event::Cancel(turn)
             }
+            LockCall::TakeOver(session) => Event::TakeOver(session),
             LockCall::Close(reason, limit_ms, taken) => {
                 let _ = taken.send(());
                 Event::Close { reason, deadline: now + limit_ms }
             }
             LockCall::Reopen => Event::Reopen,
             LockCall::Members(reply) => {
-                let membership = self.shared.membership(&self.replica)?;
+                let membership = self.shared.membership()?;
                 // The caller reads the protocol next. This event has no effects of its own.
                 self.protocol.lock().step(now, Event::Members(membership.clone()));
                 let _ = reply.send(membership);
@@ -95,89 +98,64 @@ impl LockDriver {
     /// Carries out an effect that is not the vote's. Returns the read or write that it needs, if any.
     pub(crate) fn carry_out(&mut self, effect: Effect) -> Option<BoxFuture<'static, Vec<Event>>> {
         let replica = self.replica.clone();
-        let shared = self.shared.clone();
         match effect {
-            Effect::Read(number, Some(key)) => {
+            Effect::Read(number, Query::All) => {
+                return Some(survey(number, replica, self.shared.clone()).boxed());
+            }
+            Effect::Read(number, query) => {
+                return Some(async move { vec![Event::Read(number, read(&replica, query).await)] }.boxed());
+            }
+            Effect::Write(number, edit) => {
+                if let Edit::Open(session) = edit {
+                    replica.set_session(Some(session));
+                }
                 return Some(
-                    async move { vec![Event::Read(number, read(&replica, Some(key)).await)] }.boxed(),
+                    async move { vec![Event::Written(number, write(&replica, edit).await)] }.boxed(),
                 );
             }
-            Effect::Read(number, None) => {
-                return Some(survey(number, replica, shared, self.lineage.clone()).boxed());
+            Effect::Publish(number, last) => {
+                let publish = async move {
+                    let published = replica.publish(last).await.map_err(|error| error.to_string());
+                    vec![Event::Published(number, published)]
+                };
+                return Some(publish.boxed());
             }
-            Effect::Release(number, release) => {
-                return Some(
-                    async move { vec![Event::Released(number, write(&replica, release).await)] }.boxed(),
-                );
+            Effect::Granted(turn, session) => reply(&mut self.grants, turn, Ok(session)),
+            Effect::Refused(turn, refusal) => reply(&mut self.grants, turn, Err(refusal)),
+            Effect::Confirmed(turn, result) => reply(&mut self.decisions, turn, result),
+            Effect::Report(Report::TookOver(node)) => {
+                tracing::warn!("this node took over the locks of node {node}; their names are free again");
+                *self.shared.last_takeover.lock() = Some((node, replica.now_ms()));
             }
-            Effect::Settle(number) => return Some(settle(number, replica, shared).boxed()),
-            Effect::Granted(turn) => self.reply(turn, Ok(())),
-            Effect::Refused(turn, why) => self.reply(turn, Err(why)),
-            Effect::Confirmed(turn, result) => self.reply(turn, result),
-            Effect::Report(report) => log(&report),
+            Effect::Report(Report::SessionEnded) => tracing::warn!(
+                "the locks of this node are being taken over, because it was unreachable, its datastore failed, or an operator \
+                 asked for that; requests that hold one may fail"
+            ),
             Effect::Vote(_) => {}
         }
         None
     }
-
-    fn reply(&mut self, turn: u64, result: Result<(), String>) {
-        // A turn that has left has also sent a cancellation.
-        let _ = self.replies.remove(&turn).map(|reply| reply.send(result));
-    }
 }
 
-pub(crate) async fn read(replica: &Replica, key: Option<Key>) -> Result<Found, String> {
-    with_draft(replica, move |_, draft| numax_locks::read(draft, key.as_ref())).await
+fn reply<T>(waiting: &mut BTreeMap<u64, oneshot::Sender<T>>, turn: u64, result: T) {
+    // A turn that has left before its grant has also sent a cancellation.
+    let _ = waiting.remove(&turn).map(|reply| reply.send(result));
 }
 
-async fn write(replica: &Replica, release: Release) -> Result<(), String> {
-    let edit = move |replica: &Replica, draft: &mut Draft| {
-        release.apply(&replica.reader(), draft).map(|_| draft.take())
-    };
-    let batch = with_draft(replica, edit).await?;
-    replica.commit(batch).await.map(drop).map_err(|error| error.to_string())
+pub(crate) async fn read(replica: &Replica, query: Query) -> Result<Found, String> {
+    with_draft(replica, move |replica, draft| query.read(&replica.reader(), draft)).await
 }
 
-async fn survey(number: u64, replica: Replica, shared: Arc<Shared>, lineage: Arc<Lineage>) -> Vec<Event> {
-    let found = with_draft(&replica, move |_, draft| {
-        // After a failure, the next process gets a new lineage, which is safe.
-        let _ = lineage.is_saved().then(|| lineage.save());
-        numax_locks::read(draft, None)
-    });
-    let found = found.await;
-    let locks = found.clone().unwrap_or_default();
-    let membership = if locks.is_empty() { None } else { shared.membership(&replica) };
-    *shared.surveyed.lock() = (locks, membership.clone().unwrap_or_default());
+async fn write(replica: &Replica, edit: Edit) -> Result<VersionVector, String> {
+    let needs_heads = edit.needs_heads();
+    let batch = with_draft(replica, move |_, draft| edit.apply(draft).map(|()| draft.take())).await?;
+    replica.commit(batch).await.map_err(|error| error.to_string())?;
+    if needs_heads { Ok(replica.heads().await.ok_or(STOPPED)?) } else { Ok(VersionVector::new()) }
+}
+
+async fn survey(number: u64, replica: Replica, shared: Arc<Shared>) -> Vec<Event> {
+    let found = read(&replica, Query::All).await;
+    let membership = shared.membership();
+    *shared.surveyed.lock() = (found.clone().unwrap_or_default(), membership.clone().unwrap_or_default());
     Vec::from_iter(membership.map(Event::Members).into_iter().chain([Event::Read(number, found)]))
-}
-
-async fn settle(number: u64, replica: Replica, shared: Arc<Shared>) -> Vec<Event> {
-    match replica.settle().await.zip(shared.membership(&replica)) {
-        Some((batches, membership)) => vec![Event::Members(membership), Event::Settled(number, Ok(batches))],
-        None => vec![Event::Settled(number, Err(STOPPED.to_owned()))],
-    }
-}
-
-fn log(report: &Report) {
-    let names = |key| numax_locks::name_of(key).unwrap_or_default();
-    match report {
-        Report::HolderDown { node, key, locks } => {
-            let (module, example) = names(key);
-            tracing::warn!(
-                locks,
-                module,
-                example,
-                "node {node} holds locks and is unreachable; they stay locked until you start that node, or retire it with \
-                 `numax retire`"
-            );
-        }
-        Report::RecoveryWaits(members) => tracing::warn!(
-            "the locks of a retired or restored node stay locked until every member has responded; start or retire {}",
-            members.join(", ")
-        ),
-        Report::Recovered(key) => {
-            let (module, name) = names(key);
-            tracing::info!(module, name, "freed a lock of a retired or restored node");
-        }
-    }
 }

@@ -1,7 +1,7 @@
 //! What the runtime needs of the node around it.
 
 use crate::bus::{Bus, PeerView};
-use numax_crdt::{Dot, Key, NodeId};
+use numax_crdt::{Dot, Key, NodeId, Origin};
 use numax_expiry::ClusterTime;
 use numax_jobs::JobName;
 use numax_os::files::Space;
@@ -11,21 +11,57 @@ use std::net::{IpAddr, ToSocketAddrs};
 use std::pin::Pin;
 use std::time::{Instant, SystemTime};
 
-/// Ends when a majority of the voters has synced the last batch of a hold, and still has its mark. It has a timeout of its own.
-/// The error says why there is no confirmation, in words for the operator. Dropping it is safe.
-pub type Confirmation = Pin<Box<dyn Future<Output = Result<(), String>> + Send>>;
+/// A turn's wish for a cluster lock.
+#[derive(Debug)]
+pub struct LockRequest {
+    /// `__nx/locks/MODULE/NAME`.
+    pub key: Key,
+    /// When the turn gives up.
+    pub deadline: Instant,
+    /// Whether it waits for a holder that is known to be down.
+    pub awaits_takeover: bool,
+}
 
-/// One turn's share of the node's hold on a name. Dropping it ends the share of a turn that has committed nothing.
+/// Why a turn does not get a cluster lock.
+#[derive(Debug, PartialEq, Eq)]
+pub enum LockRefusal {
+    /// The name needs a takeover first, and the request does not wait for that.
+    HolderDown,
+    /// The reason, in words for the guest's developer.
+    Unavailable(String),
+}
+
+impl From<String> for LockRefusal {
+    fn from(why: String) -> Self {
+        Self::Unavailable(why)
+    }
+}
+
+/// Why a turn under a cluster lock is not confirmed, in words for the operator.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Unconfirmed {
+    /// Its batch may or may not be published later.
+    #[error("{0}")]
+    Unknown(String),
+    /// Its batch is never published.
+    #[error("{0}")]
+    Void(String),
+}
+
+/// Ends when a turn is confirmed, and this node has published its batch and all that it has read. It gives the number of nodes that
+/// store the batch. It has a timeout of its own, and dropping it is safe.
+pub type Confirmation = Pin<Box<dyn Future<Output = Result<usize, Unconfirmed>> + Send>>;
+
+/// One turn's share of the node's hold on a name. Dropping it ends the share of a turn that has proposed nothing.
 ///
 /// A share can be finished or dropped on the committer's thread, so neither may block or need a tokio runtime.
 pub trait ClusterHold: Send + Sync {
-    /// Checks that this node has not seen a forced release of the hold. It asks no other node. The error says why the turn must
-    /// not commit, in words for the operator.
-    fn check(&self) -> Confirmation;
+    /// The [session](numax_replica::Draft::set_session) in which the turn must read and write.
+    fn session(&self) -> Origin;
 
-    /// Ends the share with the turn's batch, which has been applied, or with none if the turn wrote nothing. The batch counts
-    /// from this call on, also for the confirmations of later turns, and also if the result is never polled.
-    fn finish(self: Box<Self>, batch: Option<Dot>) -> Confirmation;
+    /// Ends the share with the batch that the turn has proposed, or with none if the turn wrote nothing. The batch is decided also
+    /// if the result is never polled.
+    fn finish(self: Box<Self>, proposed: Option<Dot>) -> Confirmation;
 }
 
 /// The node, as modules see it. Implemented by the node; tests have a small one of their own.
@@ -56,12 +92,12 @@ pub trait Backend: Send + Sync + 'static {
         Err("this host has no voters".to_owned())
     }
 
-    /// Gives a turn a share of the node's hold on a lock, whose key is `__nx/locks/MODULE/NAME`. The node has then applied all that
+    /// Gives a turn a share of the node's hold on a lock. The node has then applied all that
     /// earlier holders on other nodes wrote. Returns none outside a cluster. The future may be dropped at any time.
     ///
     /// # Errors
-    /// Why the node has no hold by the deadline, in words for the guest's developer.
-    async fn lock(&self, _key: Key, _deadline: Instant) -> Result<Option<Box<dyn ClusterHold>>, String> {
+    /// Why the node has no hold by the deadline.
+    async fn lock(&self, _request: LockRequest) -> Result<Option<Box<dyn ClusterHold>>, LockRefusal> {
         Ok(None)
     }
 

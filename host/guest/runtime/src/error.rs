@@ -390,12 +390,12 @@ pub enum RunError {
         /// The function that it called.
         call: String,
     },
-    /// No majority has confirmed a turn under a cluster lock. What the turn wrote is committed on this node.
+    /// No majority has confirmed a turn under a cluster lock. Its batch is not decided yet.
     #[error("a turn under a cluster lock was not confirmed, and its writes may or may not be kept: {0}")]
     LockUnconfirmed(String),
-    /// A turn lost its cluster lock to a forced release before it committed.
+    /// A turn lost its cluster locks to a takeover before it was confirmed.
     #[error("a turn under a cluster lock is rolled back: {0}")]
-    LockReleased(String),
+    LockLost(String),
     /// Too few nodes store a write.
     #[error(transparent)]
     Copies(#[from] TooFewCopies),

@@ -32,7 +32,7 @@ mod session;
 mod tables;
 mod wasi;
 
-pub use backend::{Backend, ClusterHold, Confirmation};
+pub use backend::{Backend, ClusterHold, Confirmation, LockRefusal, LockRequest, Unconfirmed};
 pub use bus::{Bus, Copies, CopiesConfig, CopyWait, Flow, Message, PeerState, PeerView};
 pub use deterministic::Deterministic;
 pub use error::{ImportReport, ImportStatus, LoadError, RunError, StartError, TooFewCopies};

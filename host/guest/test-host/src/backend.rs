@@ -3,13 +3,13 @@
 use crate::claims;
 use crate::network::Network;
 use crate::protocol::Id;
-use numax_crdt::{Dot, Key, NodeId};
-use numax_replica::Replica;
-use numax_runtime::{Backend, Bus, ClusterHold, Confirmation};
+use numax_crdt::{Dot, Key, NodeId, Origin};
+use numax_replica::{Draft, Replica};
+use numax_runtime::{Backend, Bus, ClusterHold, Confirmation, LockRefusal, LockRequest, Unconfirmed};
 use parking_lot::Mutex;
-use std::future::{poll_fn, ready};
+use std::future::poll_fn;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::task::Poll;
 use std::time::Instant;
 
@@ -23,6 +23,8 @@ pub(crate) struct Shared {
     pub(crate) is_blocked: AtomicBool,
     /// Makes that wait time out. Real time never does, so a debugger can pause the holder.
     pub(crate) must_time_out: AtomicBool,
+    /// Counts the sessions of locks.
+    sessions: AtomicU64,
 }
 
 pub(crate) struct TestBackend {
@@ -51,7 +53,10 @@ impl Backend for TestBackend {
     }
 
     /// Batches are replicated after every step, so the node already has the writes of earlier holders.
-    async fn lock(&self, key: Key, _deadline: Instant) -> Result<Option<Box<dyn ClusterHold>>, String> {
+    async fn lock(
+        &self,
+        LockRequest { key, .. }: LockRequest,
+    ) -> Result<Option<Box<dyn ClusterHold>>, LockRefusal> {
         if self.shared.network.lock().voters(self.node).len() == 1 {
             return Ok(None);
         }
@@ -60,7 +65,11 @@ impl Backend for TestBackend {
             result => Poll::Ready(result),
         });
         acquire.await?;
-        Ok(Some(Box::new(Hold { key, node: self.node, shared: self.shared.clone() })))
+        let new = || Origin { node: self.replica.node(), start: self.shared.sessions.fetch_add(1, Relaxed) };
+        let session = self.replica.session().unwrap_or_else(new);
+        self.replica.set_session(Some(session));
+        let replica = self.replica.clone();
+        Ok(Some(Box::new(Hold { key, node: self.node, session, replica, shared: self.shared.clone() })))
     }
 
     async fn lock_timeout(&self, _deadline: Instant) {
@@ -82,17 +91,45 @@ impl Backend for TestBackend {
 struct Hold {
     key: Key,
     node: Id,
+    session: Origin,
+    replica: Replica,
     shared: Arc<Shared>,
 }
 
+impl Hold {
+    /// Does what a takeover by the other nodes would do: the session ends, and its proposals are void.
+    async fn end_session(&self) -> Result<(), String> {
+        self.replica.set_session(None);
+        let mut draft = Draft::new(self.replica.reader(), 0);
+        draft.load_inline(true);
+        loop {
+            let is_last = draft.remove_proposals(self.session).map_err(|error| error.to_string())?;
+            self.replica.commit(draft.take()).await.map_err(|error| error.to_string())?;
+            if is_last {
+                return Ok(());
+            }
+        }
+    }
+}
+
 impl ClusterHold for Hold {
-    fn check(&self) -> Confirmation {
-        Box::pin(ready(Ok(())))
+    fn session(&self) -> Origin {
+        self.session
     }
 
-    fn finish(self: Box<Self>, _batch: Option<Dot>) -> Confirmation {
+    /// The name stays held until the result is known.
+    fn finish(self: Box<Self>, proposed: Option<Dot>) -> Confirmation {
         let majority = self.shared.network.lock().check_majority(self.node);
-        Box::pin(ready(majority))
+        Box::pin(async move {
+            if let Err(why) = majority {
+                self.end_session().await.map_err(Unconfirmed::Unknown)?;
+                return Err(Unconfirmed::Unknown(why));
+            }
+            if let Some(batch) = proposed {
+                self.replica.publish(batch).await.map_err(|error| Unconfirmed::Void(error.to_string()))?;
+            }
+            Ok(1)
+        })
     }
 }
 

@@ -56,11 +56,11 @@ impl Network {
         }
     }
 
-    /// Gives a turn a share of its node's hold on a lock. Returns false while another node holds the lock.
+    /// Gives a turn a share of its node's hold on a lock. Returns false while another turn has one.
     pub(crate) fn try_hold(&mut self, key: &Key, node: Id) -> Result<bool, String> {
         self.check_majority(node)?;
         let voters = self.voters(node);
-        let is_rival = |(held, holder): &(Key, Id)| held == key && *holder != node && voters.contains(holder);
+        let is_rival = |(held, holder): &(Key, Id)| held == key && voters.contains(holder);
         let is_free = !self.holds.iter().any(is_rival);
         if is_free {
             self.holds.push((key.clone(), node));

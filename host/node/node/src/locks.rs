@@ -122,9 +122,13 @@ struct ClusterMembers {
 
 #[async_trait::async_trait]
 impl Members for ClusterMembers {
-    fn membership(&self, replica: &Replica) -> Option<Membership> {
-        let inspector = self.inspector.upgrade()?;
-        Some(membership(&inspector, &self.bus, replica))
+    fn membership(&self) -> Option<Membership> {
+        let known = self.inspector.upgrade()?.known_nodes().all();
+        let alive = self.bus.peers().into_iter().filter(|peer| peer.state == PeerState::Alive);
+        Some(Membership {
+            alive: alive.map(|peer| peer.id).collect(),
+            names: known.into_iter().map(|(node, entry)| (node, entry.name)).collect(),
+        })
     }
 
     async fn time(&self) -> Option<ClusterTime> {
@@ -136,20 +140,5 @@ impl Members for ClusterMembers {
         let inspector = self.inspector.upgrade()?;
         let failures = inspector.catch_up_with_reachable().await;
         Some(failures.into_iter().map(|(name, _)| name).collect())
-    }
-}
-
-fn membership(inspector: &Inspector, bus: &Bus, replica: &Replica) -> Membership {
-    let known = inspector.known_nodes().all();
-    let vector = replica.vector();
-    // A holder has written its claim, so the writers include those that this node has never met.
-    let nodes = known.keys().copied().chain(vector.iter().map(|(origin, _)| origin.node));
-    let running =
-        bus.peers().into_iter().filter(|peer| matches!(peer.state, PeerState::Alive | PeerState::Suspect));
-    Membership {
-        members: known.iter().filter(|(_, entry)| entry.serves()).map(|(node, _)| *node).collect(),
-        retired: nodes.filter(|node| inspector.is_retired(*node)).collect(),
-        alive: running.map(|peer| peer.id).collect(),
-        names: known.into_iter().map(|(node, entry)| (node, entry.name)).collect(),
     }
 }

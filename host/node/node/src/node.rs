@@ -15,7 +15,9 @@ use numax_os::files::Space;
 use numax_os::ports::{OwnPort, Protocol};
 use numax_peer_reports::{Inspector, KnownNodes, Names, Throughput};
 use numax_replica::{Health, OpenError, Replica};
-use numax_runtime::{Backend, Bus, ClusterHold, CopiesConfig, Deterministic, PeerView};
+use numax_runtime::{
+    Backend, Bus, ClusterHold, CopiesConfig, Deterministic, LockRefusal, LockRequest, PeerView,
+};
 use numax_snapshots::Manifest;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
@@ -355,12 +357,11 @@ impl Node {
         self.claims.lock_status()
     }
 
-    /// Removes a claim that [`locks`](Self::locks) has listed, whatever its state. Returns false if it was released meanwhile.
-    /// Batches that its holder has committed and not confirmed can still arrive.
+    /// Frees a name that [`locks`](Self::locks) has listed, whatever its state.
     ///
     /// # Errors
-    /// The datastore cannot be written.
-    pub async fn release_lock(&self, lock: &HeldLock) -> Result<bool, String> {
+    /// The datastore cannot be written, or the takeover does not end in time.
+    pub async fn release_lock(&self, lock: &HeldLock) -> Result<(), String> {
         self.claims.force_release(lock).await
     }
 
@@ -541,8 +542,8 @@ impl Backend for Node {
         self.claims.claim(key, owner, ttl_ms).await
     }
 
-    async fn lock(&self, key: Key, deadline: Instant) -> Result<Option<Box<dyn ClusterHold>>, String> {
-        self.claims.lock(key, deadline).await
+    async fn lock(&self, request: LockRequest) -> Result<Option<Box<dyn ClusterHold>>, LockRefusal> {
+        self.claims.lock(request).await
     }
 
     async fn prepare_job_scope(&self) {

@@ -16,7 +16,7 @@ use super::{Claims, vector_of};
 use crate::config::Planted;
 use crate::event::{Effect, Outcome, Request};
 use crate::message::{Answer, Rival, Standing};
-use crate::rows::{AttemptId, Entry, is_lock};
+use crate::rows::{AttemptId, Entry, is_hold};
 use crate::store::Edit;
 
 /// The shortest pause before a blocked claim tries again, in milliseconds.
@@ -77,8 +77,8 @@ impl Claim {
         Self { call, blockers, earlier: Vec::new(), repeats: None }
     }
 
-    fn is_lock(&self) -> bool {
-        is_lock(&self.call.request.key)
+    fn is_hold(&self) -> bool {
+        is_hold(&self.call.request.key)
     }
 }
 
@@ -148,7 +148,7 @@ impl Claims {
     }
 
     fn try_again(&mut self, claim: Claim, least_ms: u64) {
-        if claim.is_lock() { self.finish(claim, Outcome::Taken) } else { self.pause(claim, least_ms) }
+        if claim.is_hold() { self.finish(claim, Outcome::Taken) } else { self.pause(claim, least_ms) }
     }
 
     pub(super) fn claim_read(&mut self, number: u64, entries: Result<Vec<Entry>, String>) {
@@ -158,10 +158,10 @@ impl Claims {
             Err(why) => return self.finish(claim, Outcome::Unavailable(why)),
         };
         let is_rival = |entry: &&Entry| entry.owner != claim.call.request.owner;
-        if entries.iter().filter(is_rival).any(|rival| rival.won || claim.is_lock()) {
+        if entries.iter().filter(is_rival).any(|rival| rival.won || claim.is_hold()) {
             return self.finish(claim, Outcome::Taken);
         }
-        if claim.is_lock() && !self.has_lock_majority() {
+        if claim.is_hold() && !self.has_lock_majority() {
             return match self.why_locks_fail(self.now) {
                 Some(why) => self.finish(claim, Outcome::Unavailable(why)),
                 None => self.pause(claim, NO_MAJORITY_PAUSE_MS),
@@ -235,8 +235,8 @@ impl Claims {
                 let ballot = self.open_ballot(vector_of(*batch), Some((key, attempt.id)));
                 self.keep(ballot.number(), claim, Stage::StoringMark(attempt, ballot));
             }
-            // The holder's first confirmation is the third round.
-            (Stage::Confirming(attempt), Ok(batch)) if claim.is_lock() => {
+            // A mark that a majority stores cannot be evicted, so a hold needs no third round.
+            (Stage::Confirming(attempt), Ok(batch)) if claim.is_hold() => {
                 self.finish(claim, Outcome::Held(attempt.id, *batch));
             }
             (Stage::Confirming(attempt), Ok(batch)) => {
@@ -410,7 +410,7 @@ impl Claims {
             Stage::Confirming(_) => "this node's datastore is too slow",
             Stage::StoringConfirmation(attempt, batch, _) => return self.win(claim, attempt, batch),
         };
-        let why = if claim.is_lock() { self.why_lock_timed_out(cause) } else { self.why_timed_out(cause) };
+        let why = if claim.is_hold() { self.why_lock_timed_out(cause) } else { self.why_timed_out(cause) };
         self.finish(claim, Outcome::Unavailable(why));
     }
 }

@@ -10,7 +10,7 @@ use super::{Claims, vector_of};
 use crate::config::Planted;
 use crate::event::{Effect, Outcome};
 use crate::message::Answer;
-use crate::rows::{AttemptId, Entry, is_lock};
+use crate::rows::{AttemptId, Entry, is_hold};
 use crate::store::Edit;
 
 #[derive(Debug)]
@@ -74,7 +74,7 @@ impl Claims {
             return self.end_eviction(&eviction, Outcome::Taken);
         }
         // The attempt may have won and been released. A second removal would not depend on the batches that its holder wrote.
-        if !answer.standing.is_held && is_lock(&eviction.key) {
+        if !answer.standing.is_held && is_hold(&eviction.key) {
             return self.end_eviction(&eviction, Outcome::Evicted);
         }
         if let Stage::Asking(ballot) = &mut eviction.stage {

@@ -1,4 +1,4 @@
-//! An exchange of batches with a majority, which is about no key. Jobs need it before they start.
+//! An exchange of batches with a majority, which is about no key. The takeover of locks and jobs need it.
 //!
 //! It asks the question of a voter that catches up.
 
@@ -27,7 +27,7 @@ impl Claims {
     pub(super) fn finish_syncs(&mut self) {
         for (number, (call, ballot)) in std::mem::take(&mut self.syncs) {
             match self.majority(&ballot) {
-                Some(_) => self.fx.push(Effect::Done(call, Outcome::Confirmed)),
+                Some(heads) => self.fx.push(Effect::Done(call, Outcome::Synced(heads))),
                 None => drop(self.syncs.insert(number, (call, ballot))),
             }
         }

@@ -55,7 +55,7 @@ pub struct Job {
     pub trace: Option<Trace>,
     /// Whether it is an occurrence of a schedule.
     pub is_occurrence: bool,
-    /// Whether its turn held a cluster lock.
+    /// Set by earlier releases, in which the batch of a turn under a cluster lock was visible before a majority had it.
     pub needs_majority: bool,
     /// The id that guests and operators see, if it is not that of the job's rows. See [`Scope`](crate::Scope).
     pub public_id: Option<JobId>,

@@ -1,9 +1,9 @@
 //! One node: when attempts start, and what their ends leave behind.
 
-use numax_crdt::CopyCount;
+use numax_crdt::{CopyCount, Key};
 use numax_jobs::{
-    Changes, Event, MAX_DELAY_MS, MAX_PAYLOAD_BYTES, Need, NewJob, Outcome, QueueConfig, State, Stored,
-    retry_pause_ms,
+    Changes, Event, JOBS, Job, MAX_DELAY_MS, MAX_PAYLOAD_BYTES, Need, NewJob, Outcome, QueueConfig, State,
+    Stored, retry_pause_ms,
 };
 
 use super::node::{HOUR, Node, keyed, queue};
@@ -94,7 +94,12 @@ fn a_job_waits_for_its_copies_and_its_majority_without_holding_up_others() {
     let locked = node.job("", 0, "locked");
     node.turn(|draft, now| {
         numax_jobs::enqueue(draft, &locked, now)?;
-        numax_jobs::require_majority(draft, &locked.name)
+        // As release 0.2.2 stored the job of a turn under a cluster lock.
+        draft.as_system(|draft| {
+            let key = Key::new(format!("{JOBS}{}", locked.name)).unwrap();
+            let job = Job::decode(draft.map_get(&key, b"job")?.unwrap()).unwrap();
+            draft.map_set(&key, b"job", Job { needs_majority: true, ..job }.encode())
+        })
     });
     assert!(node.after(0).is_empty() && node.enqueue("", 0, "plain") && node.after(0).is_empty());
     let [both, copies] = [true, false].map(|majority| Need { copies: CopyCount::Nodes(2), majority });

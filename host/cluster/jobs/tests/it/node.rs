@@ -185,7 +185,6 @@ impl Node {
             home: self.replica.node(),
             token,
             trace: None,
-            needs_majority: false,
         }
     }
 

@@ -1,123 +1,102 @@
-//! A name that this node holds: it grants the lock to one turn after another, confirms their batches, and releases it.
-//!
-//! The next turn starts when the previous one has committed, and does not wait for its confirmation. One ballot runs at a time. The
-//! turns that end meanwhile share the next one.
+//! A name that this node holds: it grants the lock to one turn after another, and releases it when their proposals are published.
 
-use numax_claims::{AttemptId, Event as VoteEvent, Outcome};
-use numax_crdt::{Dot, Key, VersionVector};
+use numax_crdt::Key;
 
-use super::{Locks, Name, Stage};
-use crate::config::{HOLD_MS, Planted};
-use crate::event::Effect;
+use super::waiting::Wait;
+use super::{Locks, Name, Purpose, Stage};
+use crate::event::{Effect, Ending};
+use crate::message::Body;
 use crate::owner::Owner;
+use crate::store::Edit;
 
-const FORCED: &str = "the lock was released by an operator or a recovery while this node held it";
+/// A hold is granted to further turns for this many times as long as its claim took, within these limits in milliseconds. A shorter
+/// time lowers the rate of turns, because each hand-over costs a claim. A longer one makes the other nodes wait.
+const HOLD_FACTOR: u64 = 10;
+const MIN_HOLD_MS: u64 = 50;
+const MAX_HOLD_MS: u64 = 50;
+
+/// How often a holder tells the other nodes that a long turn is still running.
+const BUSY_INTERVAL_MS: u64 = 4_000;
 
 #[derive(Debug)]
 pub(super) struct Hold {
     pub(super) owner: Owner,
-    attempt: AttemptId,
-    /// Covers the mark, and every batch that was written under the hold.
-    batches: VersionVector,
+    /// The last proposal that was made under it.
+    wrote: u64,
     /// From when on it is granted to no further turn.
     closes_at: u64,
     running: Option<u64>,
-    /// The turns that wait for the open ballot. Empty if there is none.
-    confirming: Vec<u64>,
-    /// The turns that have ended since that ballot began.
-    ended: Vec<u64>,
+    /// When a turn that is running by then is reported.
+    busy_at: u64,
 }
 
 impl Hold {
-    pub(super) fn new(owner: Owner, attempt: AttemptId, mark: Dot, now: u64) -> Self {
-        Self {
-            owner,
-            attempt,
-            batches: VersionVector::from_iter([(mark.origin, mark.seq)]),
-            closes_at: now + HOLD_MS,
-            running: None,
-            confirming: Vec::new(),
-            ended: Vec::new(),
-        }
+    pub(super) fn new(owner: Owner, claimed_at: u64, now: u64) -> Self {
+        let closes_at = now + ((now - claimed_at) * HOLD_FACTOR).clamp(MIN_HOLD_MS, MAX_HOLD_MS);
+        Self { owner, wrote: 0, closes_at, running: None, busy_at: now + BUSY_INTERVAL_MS }
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        self.running.is_some()
     }
 }
 
 impl Locks {
-    /// `batches` is none for a turn that wants no confirmation.
-    pub(super) fn end_turn(&mut self, turn: u64, batches: Option<&VersionVector>) {
+    /// `ending` is none for a turn that wants no confirmation.
+    pub(super) fn end_turn(&mut self, turn: u64, ending: Option<Ending>) {
         let Some(key) = self.turns.remove(&turn) else { return };
-        self.with_name(&key, |this, _, name| match (&mut name.stage, batches) {
-            (Stage::Holding(hold), _) if hold.running == Some(turn) => {
+        if let Some(ending) = ending {
+            self.decide(turn, key.clone(), ending);
+        }
+        self.with_name(&key, |_, _, name| match &mut name.stage {
+            Stage::Holding(hold) if hold.running == Some(turn) => {
                 hold.running = None;
-                match batches {
-                    Some(batches)
-                        if batches.is_empty() && this.config.has_bug(Planted::ReadsSkipConfirmation) =>
-                    {
-                        this.fx.push(Effect::Confirmed(turn, Ok(())));
-                    }
-                    Some(batches) => {
-                        hold.batches.merge(batches);
-                        hold.ended.push(turn);
-                    }
-                    None => {}
-                }
+                hold.wrote = ending.and_then(|ending| ending.wrote).unwrap_or(hold.wrote);
             }
             _ => name.waiting.retain(|waiting| waiting.id != turn),
         });
     }
 
-    /// Grants the lock, opens a ballot or releases the name, as far as each is possible.
+    /// Grants the lock or releases the name, as far as each is possible.
     pub(super) fn advance_hold(&mut self, key: &Key, name: &mut Name) {
         let Stage::Holding(hold) = &mut name.stage else { return };
+        let session = hold.owner.session;
+        let Some(published) = self.own.get(session).map(|own| own.published) else { return };
         if hold.running.is_none()
+            && hold.wrote <= published
             && self.now < hold.closes_at
             && let Some(turn) = name.waiting.pop_front()
         {
             hold.running = Some(turn.id);
             self.counters.granted += 1;
-            self.fx.push(Effect::Granted(turn.id));
-            if name.waiting.is_empty() && self.config.has_bug(Planted::ReleaseBeforeBatch) {
-                hold.closes_at = self.now;
-                self.release(key, hold.owner.to_string(), VersionVector::new());
-            }
+            self.fx.push(Effect::Granted(turn.id, session));
         }
-        if let Some((reason, _)) = self.closed.clone().filter(|(_, deadline)| *deadline <= self.now) {
-            self.fail(hold, &reason);
-            self.calls.retain(|_, called| called != key);
+        if hold.running.is_some() && hold.busy_at <= self.now {
+            hold.busy_at = self.now + BUSY_INTERVAL_MS;
+            self.send(None, Body::Busy(key.clone()));
         }
-        if hold.confirming.is_empty() && !hold.ended.is_empty() {
-            hold.confirming = std::mem::take(&mut hold.ended);
-            self.counters.ballots += 1;
-            self.call(Some(key), |call| {
-                VoteEvent::Confirm(call, key.clone(), hold.attempt, hold.batches.clone())
-            });
-        }
-        if hold.running.is_none() && hold.confirming.is_empty() {
+        if hold.running.is_none() && hold.wrote <= published && !self.is_deciding(key, session) {
             if !name.waiting.is_empty() {
                 name.line.join(self.node);
             }
             self.send_line(key, &name.line);
-            name.stage = Stage::Releasing(self.release(key, hold.owner.to_string(), VersionVector::new()));
+            name.stage = Stage::Releasing(self.release(key, hold.owner.to_string()));
         }
     }
 
-    pub(super) fn ballot_done(&mut self, name: &mut Name, outcome: Outcome) {
-        let Stage::Holding(hold) = &mut name.stage else { return };
-        match outcome {
-            Outcome::Confirmed => {
-                self.fx.extend(hold.confirming.drain(..).map(|turn| Effect::Confirmed(turn, Ok(()))))
-            }
-            Outcome::Unavailable(why) => self.fail(hold, &why),
-            _ => self.fail(hold, FORCED),
-        }
+    pub(super) fn release(&mut self, key: &Key, owner: String) -> u64 {
+        self.write(Purpose::Release(key.clone(), owner.clone()), Edit::Release(key.clone(), owner))
     }
 
-    /// Ends the hold's confirmations with an error, and grants it to no further turn.
-    fn fail(&mut self, hold: &mut Hold, why: &str) {
-        hold.closes_at = self.now;
-        for turn in hold.confirming.drain(..).chain(hold.ended.drain(..)) {
-            self.counters.unconfirmed += 1;
-            self.fx.push(Effect::Confirmed(turn, Err(why.to_owned())));
+    pub(super) fn release_done(&mut self, number: u64, key: &Key, is_written: bool) {
+        if !is_written {
+            // The survey finds the claim again, and so retries the release.
+            self.survey_soon();
         }
+        self.with_name(key, |this, key, name| match name.stage {
+            Stage::Releasing(own) if own == number => name.stage = Stage::Waiting(Wait::free(this.now)),
+            _ if is_written => this.changed(key, name),
+            _ => {}
+        });
     }
 }

@@ -3,11 +3,13 @@
 //! A name is in one [`Stage`] at a time: the node waits for it, claims it, holds it or releases it. A name that no local turn wants
 //! has no state.
 
+mod deciding;
 mod holding;
 mod line;
 mod links;
-mod recovery;
+mod session;
 mod survey;
+mod takeover;
 mod waiting;
 
 #[cfg(test)]
@@ -16,17 +18,20 @@ mod tests;
 use std::collections::{BTreeMap, VecDeque};
 
 use numax_claims::{Claims, Effect as VoteEffect, Event as VoteEvent, Outcome};
-use numax_crdt::{Key, NodeId, VersionVector, mix};
+use numax_crdt::{Dot, Key, NodeId, Origin, VersionVector, mix};
 
 pub use self::survey::HolderState;
 use crate::config::{Config, Planted};
 use crate::event::{Effect, Event, MAX_CALL, Membership};
 use crate::message::{Body, Message};
 use crate::owner::Owner;
-use crate::store::{Found, Release};
+use crate::store::{Edit, Found, Query};
 
-/// The time between two ticks while a name has state, in milliseconds.
+/// The time between two ticks while a name, a turn or a takeover is open, in milliseconds.
 const TICK_MS: u64 = 10;
+
+/// The pause before a step that has failed is repeated.
+const RETRY_MS: u64 = 100;
 
 /// What has happened on this node since its process started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -41,8 +46,8 @@ pub struct Counters {
     pub unconfirmed: u64,
     /// Confirmation ballots. One ballot serves all turns that ended while the previous one ran.
     pub ballots: u64,
-    /// Locks of retired nodes or earlier lineages that it has freed.
-    pub recovered: u64,
+    /// Sessions whose end it has claimed, and whose locks it has freed.
+    pub takeovers: u64,
 }
 
 /// The locks of one node, and the vote under them.
@@ -56,25 +61,38 @@ pub struct Locks {
     now: u64,
     last_tick: u64,
     last_number: u64,
-    membership: Membership,
+    /// None until it is first given.
+    membership: Option<Membership>,
+    own: session::Own,
     names: BTreeMap<Key, Name>,
     /// The lock of each turn that waits or runs.
     turns: BTreeMap<u64, Key>,
-    /// The lock of each open claim and confirmation.
-    calls: BTreeMap<u64, Key>,
-    /// The lock of each open read of one key.
-    reads: BTreeMap<u64, Key>,
-    /// The lock and the owner of each open release.
-    releases: BTreeMap<u64, (Key, String)>,
+    /// The turns that wait for their confirmation.
+    ended: Vec<deciding::Ended>,
+    takeovers: BTreeMap<Origin, takeover::Takeover>,
+    /// What each open call of the vote, read, write and publication is for, by its number.
+    open: BTreeMap<u64, Purpose>,
     /// The reason and the deadline of [`Event::Close`].
     closed: Option<(String, u64)>,
     links: links::Links,
     survey: survey::Survey,
-    recovery: recovery::Recovery,
     counters: Counters,
     /// Events for the vote. It takes them after the present event, so that no handler runs inside another.
     for_vote: VecDeque<VoteEvent>,
     fx: Vec<Effect>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Purpose {
+    /// Claiming or reading a lock.
+    Name(Key),
+    /// With the owner.
+    Release(Key, String),
+    /// Opening or checking this node's session, or deciding its turns.
+    Session(Origin),
+    Takeover(Origin),
+    Survey,
+    Eviction,
 }
 
 #[derive(Debug)]
@@ -90,6 +108,7 @@ struct Turn {
     id: u64,
     unix_ms: u64,
     deadline: u64,
+    awaits_takeover: bool,
     /// Whether it was already waiting when the present claim began.
     has_claimed: bool,
 }
@@ -97,7 +116,8 @@ struct Turn {
 #[derive(Debug)]
 enum Stage {
     Waiting(waiting::Wait),
-    Claiming(Owner),
+    /// With the time at which the claim began.
+    Claiming(Owner, u64),
     Holding(holding::Hold),
     /// With the number of the release.
     Releasing(u64),
@@ -119,17 +139,17 @@ impl Locks {
             run,
             now: 0,
             last_tick: 0,
-            // An answer to an earlier process must not match a round of this one.
+            // A session can outlast its process, and must not repeat the number of a claim.
             last_number: mix(run) >> 2,
-            membership: Membership::default(),
+            membership: None,
+            own: session::Own::None,
             names: BTreeMap::new(),
             turns: BTreeMap::new(),
-            calls: BTreeMap::new(),
-            reads: BTreeMap::new(),
-            releases: BTreeMap::new(),
+            ended: Vec::new(),
+            takeovers: BTreeMap::new(),
+            open: BTreeMap::new(),
             closed: None,
             links: links::Links::default(),
-            recovery: recovery::Recovery::default(),
             counters: Counters::default(),
             for_vote: VecDeque::new(),
             fx: Vec::new(),
@@ -153,19 +173,20 @@ impl Locks {
                 }
                 self.for_vote.push_front(event);
             }
-            Event::Members(membership) => self.set_membership(membership),
+            Event::Members(membership) => self.membership = Some(membership),
             Event::Changed(keys) => keys.iter().for_each(|key| self.with_name(key, Self::changed)),
             Event::Lock(turn, request) => self.begin_turn(turn, request),
-            Event::Finish(turn, batches) => self.end_turn(turn, Some(&batches)),
+            Event::Finish(turn, ending) => self.end_turn(turn, Some(ending)),
             Event::Cancel(turn) => self.end_turn(turn, None),
+            Event::TakeOver(session) => self.take_over(session),
             Event::Close { reason, deadline } => {
                 self.closed = Some((reason, deadline));
                 self.tick_names();
             }
             Event::Reopen => self.closed = None,
             Event::Read(number, found) => self.read_done(number, found),
-            Event::Released(number, result) => self.release_done(number, result.is_ok()),
-            Event::Settled(number, batches) => self.settled(number, batches.ok()),
+            Event::Written(number, heads) => self.write_done(number, heads),
+            Event::Published(number, last) => self.publication_done(number, last),
         }
         while let Some(event) = self.for_vote.pop_front() {
             for effect in self.claims.step(self.now, event) {
@@ -181,8 +202,9 @@ impl Locks {
     /// When the vote's [timer](numax_claims::Event::Timer) is wanted; `u64::MAX` for never. It may change with every event.
     #[must_use]
     pub fn wake(&self) -> u64 {
-        let names = if self.names.is_empty() { u64::MAX } else { self.last_tick + TICK_MS };
-        self.claims.wake().min(names).min(self.survey.wake()).min(self.recovery.wake())
+        let is_idle = self.names.is_empty() && self.ended.is_empty() && self.takeovers.is_empty();
+        let tick = if is_idle { u64::MAX } else { self.last_tick + TICK_MS };
+        self.claims.wake().min(tick).min(self.survey.wake())
     }
 
     /// Whether it waits for batches. When this turns true, give it the whole version vector in an
@@ -195,14 +217,8 @@ impl Locks {
     /// Whether this process neither holds, claims nor is releasing any lock.
     #[must_use]
     pub fn has_released_all(&self) -> bool {
-        self.releases.is_empty() && self.names.values().all(|name| matches!(name.stage, Stage::Waiting(_)))
-    }
-
-    /// Whether a turn's batch must be [synced before it is replicated](numax_replica::LocalBatch::sync_first).
-    /// Only a planted bug makes this false.
-    #[must_use]
-    pub fn syncs_before_replication(&self) -> bool {
-        !self.config.has_bug(Planted::ReplicateBeforeSync)
+        !self.open.values().any(|purpose| matches!(purpose, Purpose::Release(..)))
+            && self.names.values().all(|name| matches!(name.stage, Stage::Waiting(_)))
     }
 
     /// The vote, for its status and settings. Its events must go through [`step`](Self::step).
@@ -230,14 +246,19 @@ impl Locks {
 
     fn tick(&mut self) {
         self.last_tick = self.now;
+        self.tick_decisions();
         self.tick_names();
         self.tick_survey();
-        self.tick_recovery();
+        self.tick_takeovers();
     }
 
     fn tick_names(&mut self) {
+        self.with_each_name(Self::refuse_late_turns);
+    }
+
+    fn with_each_name(&mut self, change: impl Fn(&mut Self, &Key, &mut Name)) {
         for key in Vec::from_iter(self.names.keys().cloned()) {
-            self.with_name(&key, Self::refuse_late_turns);
+            self.with_name(&key, &change);
         }
     }
 
@@ -255,59 +276,85 @@ impl Locks {
         match body {
             Body::Wait(key) => self.node_waits(&key, from.node),
             Body::Next(key, nodes) => self.line_received(&key, nodes),
-            Body::Ask { round, retired } => self.asked(from.node, round, retired),
-            Body::Answer { round, members, batches } => self.answered(from, round, &members, &batches),
+            Body::Busy(key) => self.holder_is_busy(&key, from.node),
         }
     }
 
     fn call_done(&mut self, call: u64, outcome: Outcome) {
-        let Some(key) = self.calls.remove(&call) else { return };
-        self.with_name(&key, |this, _, name| match name.stage {
-            Stage::Claiming(owner) => this.claim_done(name, owner, outcome),
-            _ => this.ballot_done(name, outcome),
-        });
+        match self.open.remove(&call) {
+            Some(Purpose::Name(key)) => self.with_name(&key, |this, _, name| this.claim_done(name, outcome)),
+            Some(Purpose::Session(session)) => self.ballot_done(session, outcome),
+            Some(Purpose::Takeover(session)) => self.takeover_voted(session, outcome),
+            Some(Purpose::Survey) => self.probe_done(&outcome),
+            _ => {}
+        }
     }
 
     fn read_done(&mut self, number: u64, found: Result<Found, String>) {
-        let Some(key) = self.reads.remove(&number) else { return self.survey_done(number, found.ok()) };
-        let entries = found.map(|found| Vec::from_iter(found.into_iter().flat_map(|(_, entries)| entries)));
-        entries.iter().flatten().for_each(|entry| self.recover_if_abandoned(&key, entry, true));
-        self.with_name(&key, |this, key, name| this.wait_read(key, name, number, entries));
-    }
-
-    /// Returns the number under which the result comes.
-    fn release(&mut self, key: &Key, owner: String, after: VersionVector) -> u64 {
-        let number = self.next_number();
-        self.releases.insert(number, (key.clone(), owner.clone()));
-        self.fx.push(Effect::Release(number, Release { key: key.clone(), owner, after }));
-        number
-    }
-
-    fn release_done(&mut self, number: u64, is_written: bool) {
-        let Some((key, owner)) = self.releases.remove(&number) else { return };
-        self.recovery_written(number, &key, &owner, is_written);
-        if !is_written {
-            // The survey finds the claim again, and so retries the release.
-            self.survey_soon();
-        }
-        self.with_name(&key, |this, key, name| match name.stage {
-            Stage::Releasing(own) if own == number => {
-                name.stage = Stage::Waiting(waiting::Wait::free(this.now))
+        match self.open.remove(&number) {
+            Some(Purpose::Name(key)) => {
+                let entries =
+                    found.map(|found| Vec::from_iter(found.locks.into_iter().flat_map(|(_, it)| it)));
+                entries.iter().flatten().for_each(|entry| self.release_if_left_over(&key, entry));
+                self.with_name(&key, |this, key, name| this.wait_read(key, name, number, entries));
             }
-            _ if is_written => this.changed(key, name),
+            Some(Purpose::Session(session)) => self.session_checked(session, found.ok()),
+            Some(Purpose::Takeover(session)) => self.takeover_read(session, found.ok()),
+            Some(Purpose::Survey) => self.survey_done(found.ok()),
             _ => {}
-        });
+        }
     }
 
-    /// Gives the vote a call. Its outcome goes to the name `key`, if that is given.
-    fn call(&mut self, key: Option<&Key>, event: impl FnOnce(u64) -> VoteEvent) {
+    fn write_done(&mut self, number: u64, heads: Result<VersionVector, String>) {
+        match self.open.remove(&number) {
+            Some(Purpose::Release(key, _)) => self.release_done(number, &key, heads.is_ok()),
+            Some(Purpose::Session(session)) => self.session_opened(session, heads),
+            Some(Purpose::Takeover(session)) => self.takeover_written(session, heads.ok()),
+            _ => {}
+        }
+    }
+
+    fn publication_done(&mut self, number: u64, last: Result<u64, String>) {
+        match self.open.remove(&number) {
+            Some(Purpose::Session(session)) => self.turns_published(session, last),
+            Some(Purpose::Takeover(session)) => self.takeover_published(session, last.ok()),
+            _ => {}
+        }
+    }
+
+    /// Returns the number under which the result comes, as do the next functions.
+    fn call(&mut self, purpose: Purpose, event: impl FnOnce(u64) -> VoteEvent) -> u64 {
         let call = self.next_number() | (MAX_CALL + 1);
-        self.calls.extend(key.map(|key| (call, key.clone())));
+        self.open.insert(call, purpose);
         self.for_vote.push_back(event(call));
+        call
+    }
+
+    fn read(&mut self, purpose: Purpose, query: Query) -> u64 {
+        self.start(purpose, |number| Effect::Read(number, query))
+    }
+
+    fn write(&mut self, purpose: Purpose, edit: Edit) -> u64 {
+        self.start(purpose, |number| Effect::Write(number, edit))
+    }
+
+    fn publish(&mut self, purpose: Purpose, last: Dot) -> u64 {
+        self.start(purpose, |number| Effect::Publish(number, last))
+    }
+
+    fn start(&mut self, purpose: Purpose, effect: impl FnOnce(u64) -> Effect) -> u64 {
+        let number = self.next_number();
+        self.open.insert(number, purpose);
+        self.fx.push(effect(number));
+        number
     }
 
     fn next_number(&mut self) -> u64 {
         self.last_number += 1;
         self.last_number
+    }
+
+    fn name_of(&self, node: NodeId) -> String {
+        self.membership.as_ref().map_or_else(|| node.short(), |membership| membership.name_of(node))
     }
 }

@@ -10,10 +10,11 @@ use numax_crdt::Key;
 
 use super::holding::Hold;
 use super::line::Line;
-use super::{HolderState, Locks, Name, Stage, Turn};
-use crate::event::{Effect, Request};
+use super::{HolderState, Locks, Name, Purpose, Stage, Turn};
+use crate::event::{Effect, Refusal, Request};
 use crate::message::Body;
 use crate::owner::Owner;
+use crate::store::Query;
 
 /// After how many milliseconds a taken key is read again, in case a change or a message was lost.
 const POLL_MS: u64 = 250;
@@ -58,16 +59,20 @@ impl Wait {
         Self { seen: Seen::Free(now), reading: None, read_at: now + POLL_MS, claim_at: now }
     }
 
-    fn unknown(now: u64) -> Self {
+    pub(super) fn unknown(now: u64) -> Self {
         Self { seen: Seen::Unknown, reading: None, read_at: now, claim_at: now + RETRY_MS }
     }
 }
 
 impl Locks {
-    pub(super) fn begin_turn(&mut self, id: u64, Request { key, unix_ms, deadline }: Request) {
+    pub(super) fn begin_turn(
+        &mut self,
+        id: u64,
+        Request { key, unix_ms, deadline, awaits_takeover }: Request,
+    ) {
         let closed = self.closed.as_ref().map(|(reason, _)| reason.clone());
         if let Some(why) = closed.or_else(|| self.claims.why_locks_fail(self.now)) {
-            return self.refuse(id, why);
+            return self.refuse(id, Refusal::Unavailable(why));
         }
         self.turns.insert(id, key.clone());
         let stage = Stage::Waiting(Wait::free(self.now));
@@ -77,20 +82,24 @@ impl Locks {
             stage,
         });
         self.with_name(&key, |_, _, name| {
-            name.waiting.push_back(Turn { id, unix_ms, deadline, has_claimed: false })
+            name.waiting.push_back(Turn { id, unix_ms, deadline, awaits_takeover, has_claimed: false })
         });
     }
 
-    fn refuse(&mut self, turn: u64, why: String) {
+    fn refuse(&mut self, turn: u64, refusal: Refusal) {
         self.turns.remove(&turn);
-        self.counters.refused += 1;
-        self.fx.push(Effect::Refused(turn, why));
+        self.counters.refused += u64::from(refusal != Refusal::HolderDown);
+        self.fx.push(Effect::Refused(turn, refusal));
     }
 
-    fn refuse_if(&mut self, name: &mut Name, why: &str, is_refused: impl Fn(&Turn) -> bool) {
+    pub(super) fn refuse_if(&mut self, name: &mut Name, why: &str, is_refused: impl Fn(&Turn) -> bool) {
+        self.turn_away(name, &Refusal::Unavailable(why.to_owned()), is_refused);
+    }
+
+    fn turn_away(&mut self, name: &mut Name, refusal: &Refusal, is_refused: impl Fn(&Turn) -> bool) {
         let refused = Vec::from_iter(name.waiting.iter().filter(|turn| is_refused(turn)).map(|turn| turn.id));
         name.waiting.retain(|turn| !is_refused(turn));
-        refused.into_iter().for_each(|turn| self.refuse(turn, why.to_owned()));
+        refused.into_iter().for_each(|turn| self.refuse(turn, refusal.clone()));
     }
 
     pub(super) fn refuse_late_turns(&mut self, _: &Key, name: &mut Name) {
@@ -100,26 +109,33 @@ impl Locks {
         } else if name.waiting.iter().any(|turn| turn.deadline <= now) {
             let why = self.claims.why_no_lock_majority().unwrap_or_else(|| self.why_late(name));
             self.refuse_if(name, &why, |turn| turn.deadline <= now);
+        } else if let Stage::Waiting(Wait { seen: Seen::Taken { entry, .. }, .. }) = &name.stage
+            && self.holder_state(entry) != HolderState::Running
+        {
+            self.turn_away(name, &Refusal::HolderDown, |turn| !turn.awaits_takeover);
         }
     }
 
     fn why_late(&self, name: &Name) -> String {
         let entry = match &name.stage {
             Stage::Waiting(Wait { seen: Seen::Taken { entry, .. }, .. }) => entry,
-            Stage::Holding(_) => {
+            Stage::Holding(hold) if hold.is_running() => {
                 return "other turns on this node have held the lock for too long".to_owned();
             }
+            Stage::Holding(_) => return self.why_undecided(),
             _ => return "the vote on the lock has not ended in time".to_owned(),
         };
-        let node = self.membership.name_of(entry.node);
-        match self.state_of(entry) {
-            HolderState::Down => format!(
-                "node {node} holds the lock and is unreachable; the lock is freed when that node returns or is retired"
+        let node = self.name_of(entry.node);
+        match self.holder_state(entry) {
+            HolderState::Running => format!("node {node} still holds the lock"),
+            HolderState::Down | HolderState::TakingOver => {
+                format!(
+                    "node {node} failed while it held the lock, and the takeover has not ended yet; try again"
+                )
+            }
+            HolderState::Abandoned => format!(
+                "node {node} took the lock with an older release of numax, and has not released it; see `numax locks release`"
             ),
-            HolderState::Recovering => format!(
-                "node {node} held the lock before it was retired or restored; the lock is freed once every member has responded"
-            ),
-            HolderState::Running | HolderState::Releasing => format!("node {node} still holds the lock"),
         }
     }
 
@@ -147,26 +163,20 @@ impl Locks {
         name.line.join(self.node);
         let is_first = name.line.first() == Some(self.node);
         if is_first && matches!(wait.seen, Seen::Free(_)) && wait.claim_at <= self.now {
-            let owner = Owner {
-                node: self.node,
-                lineage: self.config.lineage,
-                run: self.run,
-                number: self.next_number(),
-            };
+            let Some(session) = self.session_for_claim() else { return true };
+            let owner = Owner { session, number: self.next_number() };
             let request = numax_claims::Request {
                 key: key.clone(),
                 owner: owner.to_string(),
                 ttl_ms: None,
                 unix_ms: turn.unix_ms,
             };
-            self.call(Some(key), |call| VoteEvent::Claim(call, request));
+            self.call(Purpose::Name(key.clone()), |call| VoteEvent::Claim(call, request));
             name.waiting.iter_mut().for_each(|turn| turn.has_claimed = true);
-            name.stage = Stage::Claiming(owner);
+            name.stage = Stage::Claiming(owner, self.now);
         } else if wait.reading.is_none() && wait.read_at <= self.now {
-            let number = self.next_number();
-            (wait.reading, wait.read_at) = (Some(number), self.now + POLL_MS);
-            self.reads.insert(number, key.clone());
-            self.fx.push(Effect::Read(number, Some(key.clone())));
+            wait.reading = Some(self.read(Purpose::Name(key.clone()), Query::Lock(key.clone())));
+            wait.read_at = self.now + POLL_MS;
         }
         true
     }
@@ -208,18 +218,20 @@ impl Locks {
         }
         if !entry.marked && evict_at <= self.now {
             evict_at = self.now + EVICT_AFTER_MS;
-            self.call(None, |call| VoteEvent::Evict(call, key.clone(), entry.clone()));
+            self.call(Purpose::Eviction, |call| VoteEvent::Evict(call, key.clone(), entry.clone()));
         }
         wait.seen = Seen::Taken { entry, evict_at, tell_at };
     }
 
-    pub(super) fn claim_done(&mut self, name: &mut Name, owner: Owner, outcome: Outcome) {
+    pub(super) fn claim_done(&mut self, name: &mut Name, outcome: Outcome) {
+        let Stage::Claiming(owner, claimed_at) = name.stage else { return };
         name.stage = Stage::Waiting(Wait::unknown(self.now));
         match outcome {
-            Outcome::Held(attempt, batch) => {
+            Outcome::Held(..) if self.own.get(owner.session).is_none() => self.take_over(owner.session),
+            Outcome::Held(..) => {
                 self.counters.holds += 1;
                 name.line.remove(self.node);
-                name.stage = Stage::Holding(Hold::new(owner, attempt, batch, self.now));
+                name.stage = Stage::Holding(Hold::new(owner, claimed_at, self.now));
             }
             Outcome::Unavailable(why) => {
                 self.refuse_if(name, &why, |turn| turn.has_claimed);

@@ -5,7 +5,7 @@
 //!
 //! **Batches** may be sent before they are synced: if this node loses them, peers send them back. Nobody can send
 //! back node-local values. So from the first unsynced record with some on, batches wait for a sync. Otherwise a power
-//! cut could leave half a turn. The same holds for a batch that was written under a cluster lock.
+//! cut could leave half a turn.
 //!
 //! After a failed sync the content of the disk is unknown. Under `fsync` readers then go back to the rows of the last
 //! sync.

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use numax_crdt::{Ask, Dot, HlcClock, Ingested, Key, Kind, Told};
+use numax_crdt::{Ask, Dot, HlcClock, Ingested, Key, Kind, Origin, Told};
 use numax_store::Low;
 
-use super::{CommitTicket, Core};
+use super::{CommitTicket, Core, undecided::Decided};
 use crate::{
     applied::Applied,
     config::Durability,
@@ -26,8 +26,10 @@ pub(super) const GROUP_READS: usize = 16 << 20;
 /// Something for the committer to do.
 #[derive(Debug, Clone)]
 pub enum Request {
-    /// Commit a turn's batch.
+    /// Commit a turn's batch. That of a [session](crate::Draft::set_session) is only proposed.
     Commit(LocalBatch),
+    /// Publish the proposals of a session, up to this one. The session may be any node's.
+    Publish(Dot),
     /// Compare and set.
     CompareAndSet {
         /// A register or a map.
@@ -42,8 +44,8 @@ pub enum Request {
         value: Bytes,
         /// Who writes.
         writer: WriterId,
-        /// See [`LocalBatch::sync_first`].
-        syncs_first: bool,
+        /// The session whose next proposal the write is.
+        session: Option<Origin>,
     },
     /// What the protocol asks for.
     Peer(Ask),
@@ -65,6 +67,8 @@ pub enum Response {
     Committed(CommitTicket),
     /// Whether there was what was expected, and the batch if so.
     Compared(bool, CommitTicket),
+    /// Readers see the session's batches up to this number. If it is lower than the one that was asked for, ask again.
+    Published(u64),
     /// The answer to the protocol.
     Told(Told),
     /// Batches of a peer have changed so much that these are left for another group.
@@ -88,6 +92,8 @@ pub(super) struct Group {
     pub places: Vec<(Dot, u64)>,
     /// The texts that its batches edit; released without their edits unless the group is published.
     pub holds: Vec<Holds>,
+    /// The session of each proposal.
+    pub proposed: Vec<Origin>,
     /// Around the records with node-local writes.
     pub local: Option<(u64, u64)>,
     /// Bytes of rows that were read for batches of peers, and some for each of their operations.
@@ -139,6 +145,7 @@ impl Core {
             applied: Vec::new(),
             places: Vec::new(),
             holds: Vec::new(),
+            proposed: Vec::new(),
             local: None,
             read_for_peers: 0,
             only_removes,
@@ -154,13 +161,19 @@ impl Core {
                     .has_room_for(&group, &batch)
                     .and_then(|()| self.commit(&mut group, batch, now_ms))
                     .map(Response::Committed),
-                Request::CompareAndSet { kind, key, field, expected, value, writer, syncs_first } => {
+                Request::CompareAndSet { kind, key, field, expected, value, writer, session } => {
                     LocalBatch::compared(writer, kind, key, field, expected.is_some(), value)
                         .and_then(|mut write| {
-                            write.syncs_first = syncs_first;
+                            write.session = session;
                             self.compare_and_set(&mut group, write, expected.as_ref(), now_ms)
                         })
                         .map(|(held, ticket)| Response::Compared(held, ticket))
+                }
+                Request::Publish(last) => {
+                    // It has undone what failed, and what it published before that stays.
+                    let published = self.publish_proposals(&mut group, last, now_ms);
+                    results.push(published.map(Response::Published).map_err(|error| self.refused(error)));
+                    continue;
                 }
                 Request::Peer(Ask::Ingest(batches)) => Ok(self.ingest_all(&mut group, batches, now_ms)),
                 step @ (Request::Peer(_) | Request::Page(_)) => {
@@ -174,14 +187,18 @@ impl Core {
                 self.refused(error)
             }));
         }
-        if let Err(error) = self.append(&group)
+        let mut decided = Decided::new();
+        let staged = self.stage_decisions(&mut group).map(|staged| decided = staged);
+        if let Err(error) = staged.and_then(|()| self.append(&group))
             && !self.config.has_bug(Planted::AnsweredAnyway)
         {
             self.abandon();
+            self.break_sessions(&group);
             self.take_back();
             return failed(self.refused(error));
         }
         let mut applied = self.publish(group);
+        self.finish_decisions(decided);
         for (at, step) in steps {
             let result = self.transfer(step, &mut applied).map_err(|error| self.refused(error));
             if let Some(place) = results.get_mut(at) {
@@ -336,6 +353,10 @@ impl Core {
     /// Makes a group visible that is in the log.
     fn publish(&mut self, group: Group) -> Vec<Arc<Applied>> {
         if group.frames.is_empty() {
+            // A state transfer can have decided proposals.
+            if self.now.staging.layers.is_some() {
+                self.now.publish(self.log.end());
+            }
             self.abandon();
             // It may have begun a segment, which syncs the one before.
             self.advertise();
@@ -382,13 +403,8 @@ impl Group {
         let end = end.map_err(CoreError::Refused)?;
         self.places.extend(batch.map(|(dot, _)| (dot, begin)));
         if !local.is_empty() {
-            self.hold_back(begin, end);
+            self.local = Some((self.local.map_or(begin, |(first, _)| first), end));
         }
         Ok(end)
-    }
-
-    /// Keeps the record between these positions, and those after it, from peers until it is synced.
-    pub(super) fn hold_back(&mut self, begin: u64, end: u64) {
-        self.local = Some((self.local.map_or(begin, |(first, _)| first), end));
     }
 }

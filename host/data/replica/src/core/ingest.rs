@@ -149,8 +149,13 @@ impl Core {
         applied
     }
 
-    /// Applies a batch whose dependencies have all been applied.
-    fn apply_remote(&mut self, group: &mut Group, bytes: Bytes, now_ms: u64) -> Result<(), CoreError> {
+    /// Applies a batch whose dependencies have all been applied. It comes from a peer, or from a proposal.
+    pub(super) fn apply_remote(
+        &mut self,
+        group: &mut Group,
+        bytes: Bytes,
+        now_ms: u64,
+    ) -> Result<(), CoreError> {
         let batch = Batch::decode(bytes.clone())?;
         let dot = batch.dot();
         group.read_for_peers += batch.ops.len() * OP_READS;
@@ -160,15 +165,24 @@ impl Core {
                 tag: Kind::Set.number(),
             }));
         }
-        let report = self.clock.observe(batch.hlc, now_ms, self.config.max_skew_ms);
-        self.clocks.remote(dot.origin.node, report);
+        let own =
+            self.own_proposal(dot).map(|own| (own.writer, own.holds.clone(), std::mem::take(&mut own.folds)));
+        let (writer, holds, folds) = own.unwrap_or_default();
+        if writer.is_none() {
+            let report = self.clock.observe(batch.hlc, now_ms, self.config.max_skew_ms);
+            self.clocks.remote(dot.origin.node, report);
+        }
         // The current rows may lack what a state transfer brings.
         let lacks = self.incoming.as_ref().is_some_and(|incoming| {
             incoming.alone
                 || self.now.vector.get(&dot.origin) + 1 != dot.seq
                 || batch.heads.iter().any(|head| !self.now.vector.covers(*head))
         });
-        let source = if lacks { Source::Transfer } else { Source::Peer };
+        let source = match writer {
+            _ if lacks => Source::Transfer,
+            Some(_) => Source::Own,
+            None => Source::Peer,
+        };
         let position = group.push(Some((dot, &bytes)), source, &[])?;
         let mut changes = Changes::default();
         // It has waited, and meanwhile another batch came under its dot, from a process whose memory was cloned.
@@ -180,7 +194,9 @@ impl Core {
             return Ok(());
         }
         if !lacks {
+            self.now.staging.folds.ahead.extend(folds);
             self.now.apply(dot, &batch.heads, &batch.ops, None, &mut changes)?;
+            holds.staged(&self.now.shared, &mut self.now.staging);
             if self.config.has_bug(Planted::OnlyTheGreatest) {
                 self.drop_losers(&batch)?;
             }
@@ -193,8 +209,8 @@ impl Core {
             position,
             dot: Some(dot),
             bytes,
-            remote: true,
-            writer: None,
+            remote: writer.is_none(),
+            writer,
             changes,
             missed: Vec::new(),
         }));

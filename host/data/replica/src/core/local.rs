@@ -19,7 +19,7 @@ use crate::{
     error::{CommitError, CoreError, invalid},
     log::{LocalWrite, Source},
     planted::Planted,
-    rows::{name, staging::StagedRows},
+    rows::{name, overlay::Overlay, staging::StagedRows},
 };
 
 /// Bytes of rows that cost a peer about as much as one that it receives.
@@ -36,6 +36,9 @@ impl Core {
         batch: LocalBatch,
         now_ms: u64,
     ) -> Result<CommitTicket, CoreError> {
+        if let Some(session) = batch.session {
+            return self.propose(group, session, batch, now_ms);
+        }
         if !batch.is_local()
             && let Some(reason) = self.write_guards.iter().find_map(|guard| guard())
         {
@@ -43,24 +46,16 @@ impl Core {
         }
         let origin = if batch.ops.is_empty() { Origin::default() } else { self.now.shared.draw_origin() };
         let hlc = if batch.ops.is_empty() { Hlc::ZERO } else { self.tick(now_ms) };
-        // All operations are resolved before any is staged, so that none sees another.
-        let mut ops = Vec::with_capacity(batch.ops.len());
         let touched = self.now.staging.touched_bytes();
-        let allowed = GROUP_READS.max(self.now.staging.read_bytes() + batch.reads());
-        for op in batch.ops {
-            if self.now.staging.read_bytes() > allowed {
-                let why = "values that the turn changes have grown too much since it wrote them; try again";
-                return Err(CoreError::Refused(CommitError::Unavailable(why.to_string())));
-            }
-            ops.extend(self.resolve(origin, hlc, op)?);
-        }
+        let reads = batch.reads();
+        let ops = self.resolve_all(origin, hlc, batch.ops, reads, None)?;
         if ops.is_empty() {
             let mut position = group.frames.end();
             if !batch.local.is_empty() {
                 position = group.push(None, Source::Own, &batch.local)?;
                 self.stage_local(batch.local);
             }
-            return Ok(CommitTicket { position, dot: None, bytes: 0 });
+            return Ok(CommitTicket::nothing(position));
         }
         let seq = self.knows().get(&origin) + 1;
         let heads = self.now.heads.clone();
@@ -68,11 +63,7 @@ impl Core {
         whole.check().map_err(|error| invalid(&error.to_string()))?;
         let dot = whole.dot();
         let bytes = whole.encode();
-        let begin = group.frames.end();
         let position = group.push(Some((dot, &bytes)), Source::Own, &batch.local)?;
-        if batch.syncs_first {
-            group.hold_back(begin, position);
-        }
         let mut changes = Changes::default();
         self.now.staging.folds.ahead = batch.folds;
         self.now.apply(dot, &whole.heads, &whole.ops, None, &mut changes)?;
@@ -83,7 +74,7 @@ impl Core {
         self.stage_local(batch.local);
         batch.holds.staged(&self.now.shared, &mut self.now.staging);
         group.holds.push(batch.holds);
-        let ticket = CommitTicket { position, dot: Some(dot), bytes: bytes.len().max(work) };
+        let ticket = CommitTicket { position, dot: Some(dot), bytes: bytes.len().max(work), proposed: None };
         group.applied.push(Arc::new(Applied {
             position,
             dot: Some(dot),
@@ -96,7 +87,7 @@ impl Core {
         Ok(ticket)
     }
 
-    fn tick(&mut self, now_ms: u64) -> Hlc {
+    pub(super) fn tick(&mut self, now_ms: u64) -> Hlc {
         self.clocks.local(self.config.node, self.clock.last(), now_ms, self.config.max_skew_ms);
         if self.config.has_bug(Planted::BareClock) {
             Hlc::from_parts(now_ms, 0)
@@ -113,13 +104,14 @@ impl Core {
         expected: Option<&Bytes>,
         now_ms: u64,
     ) -> Result<(bool, CommitTicket), CoreError> {
-        let nothing = CommitTicket { position: group.frames.end(), dot: None, bytes: 0 };
+        let nothing = CommitTicket::nothing(group.frames.end());
         let Some(LocalOp { kind, key, what: What::Row { name, .. } }) = write.ops.first() else {
             return Ok((false, nothing));
         };
+        let mut layer = write.session.map(|session| self.layer_under(session, &write.ops)).transpose()?;
         let found = {
             let rows = StagedRows::new(&self.now.shared, &mut self.now.staging, *kind, key);
-            entries::get(&rows, *kind, name)?
+            entries::get(&rows.under(layer.as_mut()), *kind, name)?
         };
         match found.as_ref() == expected {
             true => Ok((true, self.commit(group, write, now_ms)?)),
@@ -159,7 +151,7 @@ impl Core {
         Ok(())
     }
 
-    fn stage_local(&mut self, writes: Vec<LocalWrite>) {
+    pub(super) fn stage_local(&mut self, writes: Vec<LocalWrite>) {
         if let Some(incoming) = self.incoming.as_mut().filter(|_| !self.config.has_bug(Planted::HalfTurns)) {
             incoming.take_local(&writes);
         }
@@ -168,16 +160,43 @@ impl Core {
         }
     }
 
+    /// Resolves all operations before any is staged, so that none sees another. `reads` is [`LocalBatch::reads`].
+    pub(super) fn resolve_all(
+        &mut self,
+        origin: Origin,
+        hlc: Hlc,
+        ops: Vec<LocalOp>,
+        reads: usize,
+        mut layer: Option<&mut Overlay>,
+    ) -> Result<Vec<Op>, CoreError> {
+        let mut resolved = Vec::with_capacity(ops.len());
+        let allowed = GROUP_READS.max(self.now.staging.read_bytes() + reads);
+        for op in ops {
+            if self.now.staging.read_bytes() > allowed {
+                let why = "values that the turn changes have grown too much since it wrote them; try again";
+                return Err(CoreError::Refused(CommitError::Unavailable(why.to_string())));
+            }
+            resolved.extend(self.resolve(origin, hlc, op, layer.as_deref_mut())?);
+        }
+        Ok(resolved)
+    }
+
     /// Turns a draft's operation into the one to commit; none if it changes nothing.
-    fn resolve(&mut self, origin: Origin, hlc: Hlc, op: LocalOp) -> Result<Option<Op>, CoreError> {
+    fn resolve(
+        &mut self,
+        origin: Origin,
+        hlc: Hlc,
+        op: LocalOp,
+        layer: Option<&mut Overlay>,
+    ) -> Result<Option<Op>, CoreError> {
         let LocalOp { kind, key, what } = op;
-        let mut rows = StagedRows::new(&self.now.shared, &mut self.now.staging, kind, &key);
+        let mut rows = StagedRows::new(&self.now.shared, &mut self.now.staging, kind, &key).under(layer);
         let (row, takes, put) = match what {
             What::Count { up, down } => {
                 let (takes, put) = count(&rows, kind, &origin, up, down)?;
                 (RowName::Own, takes, Some(put))
             }
-            What::Text { writer, .. } if writer != origin => {
+            What::Text { writer, .. } if Some(writer) != self.now.shared.origin() => {
                 // Another process may have used the same client clocks under the old origin.
                 let why = "the node's writer id changed after the text was edited; try again";
                 return Err(CoreError::Refused(CommitError::Unavailable(why.to_string())));

@@ -7,6 +7,7 @@
 //!
 //! - `generation`: rows, and exactly which batches are in them;
 //! - `group`, `local`, `ingest`: what is written here, and what comes from peers;
+//! - `proposals`, `undecided`: batches that take effect only after a decision;
 //! - `durable`: what may leave this node, and rolling back after a failed sync;
 //! - `flush`, `open`, `replay`, `recover`: moving rows to the engine, and recovering them from the log;
 //! - `read`, `stored`: for peers; `give`, `receive`, `page`, `abridge`: state transfer; `tidy`, `age`: trimming the log;
@@ -36,6 +37,7 @@ mod page;
 pub(crate) mod past;
 mod pending;
 mod prepare;
+mod proposals;
 mod read;
 pub(crate) mod rebuild;
 mod receive;
@@ -46,9 +48,10 @@ mod replay;
 pub(crate) mod seed;
 mod stored;
 mod tidy;
+mod undecided;
 
 use std::{
-    collections::{BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
 };
 
@@ -110,6 +113,15 @@ pub struct CommitTicket {
     pub dot: Option<Dot>,
     /// What it costs a peer: its replicated bytes, or more if it touches far more of rows.
     pub bytes: usize,
+    /// The name of the batch that was proposed. `dot` is then that of its last carrier.
+    pub proposed: Option<Dot>,
+}
+
+impl CommitTicket {
+    /// The ticket of a request that has written nothing.
+    pub fn nothing(position: u64) -> Self {
+        Self { position, dot: None, bytes: 0, proposed: None }
+    }
 }
 
 /// One datastore. See the module's text.
@@ -133,6 +145,7 @@ pub struct Core {
     /// Readers were rolled back after the log failed.
     taken_back: bool,
     pending: pending::Pending,
+    sessions: BTreeMap<Origin, undecided::Session>,
     recent: recent::Recent,
     clocks: Clocks,
     low: low::LowSpace,

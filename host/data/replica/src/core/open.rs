@@ -1,7 +1,7 @@
 //! Opening a datastore: the engine's rows, then the log after them.
 
 use std::{
-    collections::{BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
 };
 
@@ -90,6 +90,7 @@ impl Core {
         now.shared.shows(log.end());
         let mut core = Self {
             pending: Pending::new(config.pending_bytes),
+            sessions: BTreeMap::new(),
             recent: Recent::default(),
             config,
             disk,
@@ -115,6 +116,9 @@ impl Core {
             folded_last: numax_crdt::Key::EMPTY,
         };
         core.advertise_anew();
+        if let Err(error) = core.load_undecided() {
+            tracing::error!(%error, "cannot read the node-local writes of undecided turns; they wait for the next start");
+        }
         Ok(core)
     }
 

@@ -22,6 +22,7 @@ use super::{
     merge::Merge,
     page::{Content, Page},
     prepare::{Prepared, Unions},
+    undecided,
 };
 use crate::{
     applied::{Applied, Changes},
@@ -486,6 +487,10 @@ impl Core {
         let Some(Incoming { mut rows, flushed, changes, missed, .. }) = self.incoming.take() else {
             return Ok(None);
         };
+        if !self.sessions.is_empty() {
+            rows.staging.layers = Some(undecided::layers(&mut self.sessions, &mut rows, &Vec::new()));
+            rows.publish(self.log.end());
+        }
         // Readers have the old handle.
         std::mem::swap(&mut rows.shared, &mut self.now.shared);
         let next = std::mem::replace(&mut self.now, rows).shared;

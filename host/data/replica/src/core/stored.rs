@@ -13,13 +13,6 @@ impl Core {
         heads
     }
 
-    /// Drops the batches that wait for their predecessors, and returns what covers all others, including those that a state
-    /// transfer is bringing. Any batch that this node applies later must first be sent to it again.
-    pub fn settle(&mut self) -> VersionVector {
-        self.pending.clear();
-        if self.incoming.is_some() { self.knows().clone() } else { self.heads() }
-    }
-
     /// Begins a [`Read::Stored`](numax_crdt::Read::Stored). The job syncs the log if that is needed.
     pub(super) fn begin_stored(&mut self, origins: &VersionVector, synced: bool) -> ReadJob {
         if self.is_distrusted() || self.writable().is_err() {

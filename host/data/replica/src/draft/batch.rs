@@ -9,6 +9,7 @@ use super::{Draft, WriterId};
 use crate::{
     error::{CommitError, CoreError},
     log::LocalWrite,
+    proposals::OnPublished,
     texts::Holds,
 };
 
@@ -21,8 +22,9 @@ pub struct LocalBatch {
     /// The texts that it edits, until it is visible.
     pub(crate) holds: Holds,
     pub(crate) folds: BTreeMap<Key, Fold>,
-    /// See [`LocalBatch::sync_first`].
-    pub(crate) syncs_first: bool,
+    /// The session whose next proposal it is.
+    pub(crate) session: Option<Origin>,
+    pub(crate) on_published: OnPublished,
     bytes: usize,
     replaces: usize,
     weight: usize,
@@ -34,6 +36,13 @@ pub(crate) struct LocalOp {
     pub kind: Kind,
     pub key: Key,
     pub what: What,
+}
+
+impl LocalOp {
+    /// Replaces or removes all that a row has at the commit.
+    pub(crate) fn put(kind: Kind, key: Key, name: Bytes, put: Option<Bytes>) -> Self {
+        Self { kind, key, what: What::Row { name, takes: Takes::All, put } }
+    }
 }
 
 /// What an operation does, relative to what is committed.
@@ -101,9 +110,10 @@ impl LocalBatch {
         self.ops.is_empty()
     }
 
-    /// Keeps the batch from peers until the log is synced, so that this datastore never loses it while a peer has it.
-    pub fn sync_first(&mut self) {
-        self.syncs_first = true;
+    /// For the batch of a [session](Draft::set_session): the committer calls `published` when all readers see the batch, and drops
+    /// it if they never will. It must not block.
+    pub fn on_published(&mut self, published: impl FnOnce() + Send + 'static) {
+        self.on_published = OnPublished::new(published);
     }
 
     /// What a draft has written, in order of kind, key and row. `updates` and `holds` are those of its texts.
@@ -128,7 +138,8 @@ impl LocalBatch {
             local,
             holds,
             folds: BTreeMap::new(),
-            syncs_first: false,
+            session: draft.session,
+            on_published: OnPublished::default(),
             bytes: draft.usage.bytes(),
             replaces: draft.usage.replaces(),
             weight: draft.usage.weight(),
@@ -160,14 +171,19 @@ impl LocalBatch {
     }
 
     fn row(writer: WriterId, kind: Kind, key: Key, what: What) -> Self {
-        let ops = vec![LocalOp { kind, key, what }];
+        Self { writer, ..Self::of_node(vec![LocalOp { kind, key, what }], Vec::new()) }
+    }
+
+    /// Writes that the committer makes itself.
+    pub(crate) fn of_node(ops: Vec<LocalOp>, local: Vec<LocalWrite>) -> Self {
         Self {
-            writer,
+            writer: 0,
             ops,
-            local: Vec::new(),
+            local,
             holds: Holds::default(),
             folds: BTreeMap::new(),
-            syncs_first: false,
+            session: None,
+            on_published: OnPublished::default(),
             bytes: 0,
             replaces: 0,
             weight: 0,
@@ -181,7 +197,9 @@ impl LocalBatch {
 
     /// Whether it stores no value, and only removes some.
     pub(crate) fn only_removes(&self) -> bool {
-        self.ops.iter().all(|op| matches!(op.what, What::Row { put: None, .. }))
+        // A proposal is stored in rows, whatever it does.
+        self.session.is_none()
+            && self.ops.iter().all(|op| matches!(op.what, What::Row { put: None, .. }))
             && self.local.iter().all(|(_, value)| value.is_none())
     }
 

@@ -16,6 +16,7 @@ mod list;
 mod named;
 mod overtaken;
 mod page;
+mod proposals;
 mod restore;
 mod rich;
 mod rows;
@@ -29,19 +30,20 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use numax_crdt::{
-    ApplyError, Key, Kind, LimitError, RowError, RowsInOrder,
+    ApplyError, Key, Kind, LimitError, Origin, RowError, RowsInOrder,
     limits::{MAX_TEXT_UPDATE, RESERVED_PREFIX},
 };
 
 pub use batch::LocalBatch;
 use batch::Writes;
-pub(crate) use batch::{LocalOp, RowWrite, Takes, What};
+pub(crate) use batch::{LocalOp, RowWrite, Takes, What, amount};
 pub use list::{ListPage, Place};
 pub use page::Page;
 pub use rich::read_content;
 use usage::{Cost, Usage};
 
 use crate::{
+    proposals::BrokenSession,
     reader::Reader,
     rows::{
         leases::Lease,
@@ -68,6 +70,8 @@ const VALUE_MEMORY: usize = 11 * size_of::<(Bytes, RowWrite)>() + 256;
 pub struct Draft {
     reader: Reader,
     writer: WriterId,
+    /// See [`Draft::set_session`].
+    session: Option<Origin>,
     inline: bool,
     /// Whether reserved keys may be named.
     system: bool,
@@ -104,6 +108,7 @@ impl Draft {
             turn: reader.shared.texts.new_turn(),
             reader,
             writer,
+            session: None,
             inline: false,
             system: false,
             full: false,
@@ -244,13 +249,17 @@ impl Draft {
         let shared = &self.reader.shared;
         let (result, access) = loop {
             let generation = shared.generation();
-            let access = Access::new(shared, &self.supplied, self.inline);
+            let access = Access::new(shared, &self.supplied, self.inline).in_session(self.session);
             let result = read(&access);
             // Rows of two generations do not go together: each has its own numbers for origins.
             if shared.generation() == generation {
                 break (result, access);
             }
         };
+        // Asked after the read, which may have missed the layer.
+        if self.session.is_some_and(|session| self.reader.undecided(session).is_err()) {
+            return Err(DraftError::Unavailable(BrokenSession.to_string()));
+        }
         result.map_err(|error| match error {
             ApplyError::Row(RowError::Miss) => {
                 // At the least step no page is dropped, and after a flush all of them have to be loaded again at once.

@@ -73,6 +73,13 @@ fn shrinks(key: &Key, ranges: &[u32], size: u32) -> bool {
         || units >= size.into()
 }
 
+pub(super) fn deadlock(key: &Key) -> DraftError {
+    DraftError::Unavailable(format!(
+        "the text {} is being edited by a turn that waits for one of this turn's texts; edit texts in the same order everywhere",
+        named(key)
+    ))
+}
+
 impl Drop for Draft {
     fn drop(&mut self) {
         // A panic may have left one half changed.
@@ -309,6 +316,7 @@ impl Draft {
 
     /// Takes a text that was waited for.
     pub fn admit(&mut self, Permit(hold): Permit) {
+        let Some(hold) = hold else { return };
         let held = HeldText { open: None, cost: Cost::default(), segment_cost: None, hold };
         self.texts.insert(held.hold.key().clone(), held);
     }
@@ -432,15 +440,9 @@ impl Draft {
                 )));
             }
             match self.reader.shared.texts.acquire(self.turn, key) {
-                Acquired::Held(hold) => self.admit(Permit(hold)),
+                Acquired::Held(hold) => self.admit(Permit(Some(hold))),
                 Acquired::Busy(busy) => return Err(DraftError::Busy(busy)),
-                Acquired::Deadlock => {
-                    return Err(DraftError::Unavailable(format!(
-                        "the text {} is being edited by a turn that waits for one of this turn's texts; edit \
-                         texts in the same order everywhere",
-                        named(key)
-                    )));
-                }
+                Acquired::Deadlock => return Err(deadlock(key)),
             }
         }
         Ok(())
@@ -478,6 +480,7 @@ impl Draft {
         if self.texts.contains_key(key) {
             return Ok(look(self.text_held(key)?.0)?);
         }
+        self.wait_for_proposed_texts(|edited| edited == key)?;
         let mut open = self.text_fresh(key)?;
         let result = look(&mut open);
         self.reader.shared.texts.keep(key, open);

@@ -211,6 +211,9 @@ impl Draft {
         reserved: bool,
     ) -> Result<Page<Bytes>, DraftError> {
         begins_at_key(range)?;
+        if kind == Kind::Doc {
+            self.wait_for_proposed_texts(|edited| range.contains(edited.as_bytes()))?;
+        }
         let mut own: BTreeMap<Bytes, bool> = BTreeMap::new();
         for key in self.own_keys(kind) {
             if range.contains(key.as_bytes()) && !key.is_reserved() {

@@ -38,6 +38,7 @@ pub use pinned::PinnedSegment;
 pub(crate) use pinned::pin;
 pub(crate) use read::LogReader;
 pub use record::{LocalWrite, Record, Source};
+pub(crate) use record::{decode_local, encode_local};
 pub use survey::{Damage, Salvaged, end, salvage, start};
 pub(crate) use sync::LogSync;
 pub use writer::LogStats;

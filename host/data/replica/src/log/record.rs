@@ -71,6 +71,18 @@ pub(super) fn encode(
     }
 }
 
+/// A record that has only these writes. There must be some.
+pub(crate) fn encode_local(local: &[LocalWrite]) -> Bytes {
+    let mut out = Vec::new();
+    encode(&mut out, None, Source::Own, local, None);
+    out.into()
+}
+
+/// The reverse of [`encode_local`].
+pub(crate) fn decode_local(record: Bytes) -> Result<Vec<LocalWrite>, CodecError> {
+    Ok(decode(record)?.local)
+}
+
 /// The encoded batch of a record, if it has one. The rest of the record is not checked.
 pub(super) fn batch(record: &[u8]) -> Result<Option<&[u8]>, CodecError> {
     let mut reader = Reader::borrowing(record);

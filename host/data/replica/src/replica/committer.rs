@@ -62,14 +62,15 @@ pub(super) fn start(
             let mut machine = inner.machine.lock();
             let result = machine.core.close();
             let leaving = machine.leaving();
-            let last = machine.core.last_written();
+            // The next process would reuse the Yjs ids of an undecided edit.
+            let last = machine.core.last_written().filter(|_| !machine.core.has_undecided());
             inner.publish(&machine.core, leaving);
             drop(machine);
             // Only the holder of the lock knows that no other process continues from here.
             if let (true, Some(last), Ok(())) =
                 (lock.is_some() && inner.config.given.is_none(), last, &result)
             {
-                handover::leave(last);
+                handover::leave(last, *inner.session.lock());
             }
             result
         };

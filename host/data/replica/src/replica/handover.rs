@@ -3,7 +3,7 @@
 //! An origin costs every node some bytes for ever, and a job that runs each minute would add half a million a year.
 //! So an orderly stop leaves the dot of its last batch to the next process, in memory and never on a disk, which may
 //! be cloned or restored. The file is renamed before it is read, so only one process can take it. Without such a
-//! place each process gets a new origin.
+//! place each process gets a new origin. The [session](crate::proposals) is passed on in the same way.
 
 use std::{
     fs::{self, File},
@@ -21,9 +21,10 @@ fn file(node: NodeId) -> PathBuf {
     PathBuf::from(numax_os::memory::FOLDER).join(format!("numax-{node}"))
 }
 
-/// Leaves the origin to the next process.
-pub(super) fn leave(last: Dot) {
-    let text = format!("{:016x} {}\n", last.origin.start, last.seq);
+/// Leaves the origin and the session to the next process.
+pub(super) fn leave(last: Dot, session: Option<Origin>) {
+    let session = session.map(|session| format!(" {:016x}", session.start)).unwrap_or_default();
+    let text = format!("{:016x} {}{session}\n", last.origin.start, last.seq);
     if let Err(error) =
         replace_file(&file(last.origin.node), text.as_bytes(), Access::Owner, Temporary::Random)
     {
@@ -31,8 +32,8 @@ pub(super) fn leave(last: Dot) {
     }
 }
 
-/// Takes the origin that a node's last process left: the dot of its last batch.
-pub(super) fn take(node: NodeId, random: &Random) -> Option<Dot> {
+/// Takes what a node's last process left: the dot of its last batch, and its session.
+pub(super) fn take(node: NodeId, random: &Random) -> Option<(Dot, Option<Origin>)> {
     let path = file(node);
     let taken = path.with_extension(format!("{:016x}", random.draw()));
     fs::rename(&path, &taken).ok()?;
@@ -40,9 +41,10 @@ pub(super) fn take(node: NodeId, random: &Random) -> Option<Dot> {
     // Its new name is random, so nobody else finds it.
     fs::remove_file(&taken).ok()?;
     let text = text.ok()?;
-    let (start, seq) = text.trim_end().split_once(' ')?;
-    let origin = Origin { node, start: u64::from_str_radix(start, 16).ok()? };
-    Some(Dot { origin, seq: seq.parse().ok()? })
+    let origin = |start| Some(Origin { node, start: u64::from_str_radix(start, 16).ok()? });
+    let mut words = text.split_whitespace();
+    let last = Dot { origin: origin(words.next()?)?, seq: words.next()?.parse().ok()? };
+    Some((last, words.next().and_then(origin)))
 }
 
 fn read(path: &PathBuf) -> io::Result<String> {

@@ -32,7 +32,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use numax_crdt::{Key, Kind, NodeId, Origin, VersionVector};
+use numax_crdt::{Dot, Key, Kind, NodeId, Origin, VersionVector};
 use numax_store::{Disk, Engine, Generations};
 use tokio::sync::{broadcast, watch};
 
@@ -95,6 +95,8 @@ struct Inner {
     recent: Arc<recent::RecentChanges>,
     /// The threads that make a checkpoint or reclaim disk space, now and then.
     long_jobs: Mutex<Vec<JoinHandle<()>>>,
+    /// See [`Replica::session`].
+    session: Mutex<Option<Origin>>,
     /// The outcome of the orderly end, once it is through.
     closed: watch::Sender<Option<Result<(), String>>>,
 }
@@ -122,12 +124,17 @@ impl Replica {
         let files::Held { disk, generations, lock } =
             files::hold(&config.dir, config.engine, config.reserve)?;
         let mut core = Core::recover(&config.core, &disk, &generations, config.now_ms())?;
+        let mut session = None;
         if config.given.is_some() {
             core.make_deterministic();
-        } else if let Some(last) = handover::take(config.core.node, &config.core.random) {
-            core.go_on_as(last);
+        } else if let Some((last, left)) = handover::take(config.core.node, &config.core.random)
+            && core.go_on_as(last)
+        {
+            session = left;
         }
-        Self::start(config, core, Some(lock))
+        let replica = Self::start(config, core, Some(lock))?;
+        replica.set_session(session);
+        Ok(replica)
     }
 
     /// The same on a given disk and engines, for tests with simulated hardware and its faults: `config.dir` and
@@ -166,6 +173,7 @@ impl Replica {
             applied: broadcast::Sender::new(config.notice_capacity.max(1)),
             recent: Arc::new(recent::RecentChanges::new()),
             long_jobs: Mutex::default(),
+            session: Mutex::default(),
             closed: watch::Sender::new(None),
             machine: Monitor::new(Machine::new(core)),
             config,
@@ -193,6 +201,16 @@ impl Replica {
     /// The origin under which this process writes; none before it has written.
     pub fn origin(&self) -> Option<Origin> {
         self.inner.reader.origin()
+    }
+
+    /// The session that this process may continue. After an orderly stop without undecided proposals, it is that of the last process.
+    pub fn session(&self) -> Option<Origin> {
+        *self.inner.session.lock()
+    }
+
+    /// Notes the session that this process now uses.
+    pub fn set_session(&self, session: Option<Origin>) {
+        *self.inner.session.lock() = session;
     }
 
     /// The engine that holds the rows.
@@ -270,17 +288,24 @@ impl Replica {
     /// As there.
     pub async fn commit_then(
         &self,
-        batch: LocalBatch,
+        mut batch: LocalBatch,
         committed: impl FnOnce(&CommitTicket) + Send + 'static,
     ) -> Result<CommitTicket, CommitError> {
         if batch.is_empty() {
-            return Ok(CommitTicket { position: self.inner.durable.borrow().position, dot: None, bytes: 0 });
+            return Ok(CommitTicket::nothing(self.inner.durable.borrow().position));
         }
         let bytes = batch.bytes();
-        let local = (!batch.local.is_empty()).then(|| {
+        let mut local = (!batch.local.is_empty()).then(|| {
             let keys: Arc<[Bytes]> = batch.local.iter().map(|(key, _)| key.clone()).collect();
             (self.inner.recent.clone(), keys)
         });
+        if let Some((recent, keys)) = local.take_if(|_| batch.session.is_some()) {
+            let rest = std::mem::take(&mut batch.on_published);
+            batch.on_published(move || {
+                recent.announce_local(keys);
+                rest.call();
+            });
+        }
         let committed = move |ticket: &CommitTicket| {
             if let Some((recent, keys)) = local {
                 recent.announce_local(keys);
@@ -305,13 +330,24 @@ impl Replica {
         expected: Option<Bytes>,
         value: Bytes,
         writer: WriterId,
-        syncs_first: bool,
+        session: Option<Origin>,
         committed: impl FnOnce(&CommitTicket) + Send + 'static,
     ) -> Result<(bool, CommitTicket), CommitError> {
         let bytes = value.len();
-        let request = Request::CompareAndSet { kind, key, field, expected, value, writer, syncs_first };
+        let request = Request::CompareAndSet { kind, key, field, expected, value, writer, session };
         match self.submit_local(request, bytes, committed).await? {
             Response::Compared(written, ticket) => Ok((written, ticket)),
+            other => Err(unexpected(&other)),
+        }
+    }
+
+    /// See [`Request::Publish`] and [`Response::Published`].
+    ///
+    /// # Errors
+    /// See [`CommitError`]. Some batches may have been published.
+    pub async fn publish(&self, last: Dot) -> Result<u64, CommitError> {
+        match self.inner.queue.submit(Request::Publish(last), 0, |_| ()).await? {
+            Response::Published(number) => Ok(number),
             other => Err(unexpected(&other)),
         }
     }

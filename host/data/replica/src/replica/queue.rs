@@ -52,6 +52,7 @@ impl Submission {
             Request::CompareAndSet { key, field, value, .. } => {
                 Some(key.as_bytes().len() + field.len() + value.len())
             }
+            Request::Publish(_) => Some(0),
             Request::Peer(_) | Request::Page(_) => None,
         }
     }
@@ -275,7 +276,7 @@ mod tests {
             expected: None,
             value: vec![0; bytes].into(),
             writer: 0,
-            syncs_first: false,
+            session: None,
         };
         for request in [write(5000), write(10), Request::Peer(Ask::Unite), write(20)] {
             submit(&queue, request);

@@ -90,12 +90,6 @@ impl Replica {
         tokio::task::spawn_blocking(move || inner.machine.lock().core.heads()).await.ok()
     }
 
-    /// See [`Core::settle`](crate::Core::settle). None if the async runtime is shutting down.
-    pub async fn settle(&self) -> Option<numax_crdt::VersionVector> {
-        let inner = self.inner.clone();
-        tokio::task::spawn_blocking(move || inner.machine.lock().core.settle()).await.ok()
-    }
-
     /// Does what the protocol asks for.
     ///
     /// # Errors

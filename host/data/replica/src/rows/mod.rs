@@ -1,11 +1,13 @@
 //! Rows: how a value's rows are named, and the layers between a reader and the engine.
 //!
 //! A read passes, in this order: rows that a group has staged but not appended ([`staging`]), committed rows that the
-//! engine does not hold yet ([`overlay`]), rows kept in memory ([`cache`]), and the engine.
+//! engine does not hold yet ([`overlay`]), rows kept in memory ([`cache`]), and the engine. A draft of a session first passes that
+//! session's [`layer`].
 
 pub(crate) mod cache;
 pub(crate) mod closed;
 pub(crate) mod growth;
+pub(crate) mod layer;
 pub(crate) mod leases;
 pub(crate) mod map;
 pub(crate) mod name;

@@ -195,6 +195,7 @@ const PASSED: usize = 1024;
 /// name (heads).
 pub(crate) fn merge(
     state: &State,
+    layer: Option<&Overlay>,
     range: &Range,
     page: &Page,
     limit: usize,
@@ -204,7 +205,8 @@ pub(crate) fn merge(
     let frozen = state.frozen.as_deref().unwrap_or(&empty);
     // Behind what was looked at of the engine there may be rows that are not known here.
     let known = |row: &Bytes| page.rest.as_ref().is_none_or(|rest| !rest.contains(row));
-    let newer = overlaid(state.active.range(range), frozen.range(range), range.back)
+    let committed = overlaid(state.active.range(range), frozen.range(range), range.back);
+    let newer = overlaid(layer.into_iter().flat_map(|layer| layer.range(range)), committed, range.back)
         .map(|(row, cell)| (row, cell.as_ref()));
     let engine =
         page.rows.iter().filter(|(row, _)| range.contains(row)).map(|(row, value)| (row, Some(value)));

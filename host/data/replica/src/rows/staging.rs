@@ -11,9 +11,10 @@ use numax_store::{KvError, Table, footprint};
 
 use super::{
     growth,
+    layer::Layers,
     map::HashMap,
-    name::{NameBuffer, table_and_key},
-    overlay::Cell,
+    name::{NameBuffer, table_and_key, value_prefix_len},
+    overlay::{Cell, Overlay},
     shared::{Shared, row_error},
     sum,
 };
@@ -37,6 +38,8 @@ pub(crate) struct Staging {
     scratch: Vec<u8>,
     /// Rows that have become too large, by name; see [`CROWDED_ROW`].
     pub(crate) crowded: BTreeSet<Bytes>,
+    /// The layers that go with these rows, if they have changed.
+    pub(crate) layers: Option<Layers>,
 }
 
 /// Rows in the order in which they were first touched. Only this thread changes committed rows, so what was read of
@@ -153,6 +156,16 @@ impl Staging {
         self.rows.borrow().rows.iter().filter(|row| row.committed.is_some()).map(bytes).sum()
     }
 
+    /// Whether the group has written a value that a layer has too.
+    pub(crate) fn writes_under_layers(&self, shared: &Shared) -> bool {
+        let touched = self.rows.borrow();
+        let state = shared.state();
+        let written =
+            touched.rows.iter().filter(|row| row.committed.is_some()).map(|row| row.name(&touched.names));
+        let mut values = written.filter_map(|name| name.get(..value_prefix_len(name)?));
+        values.any(|value| state.layers.values().any(|layer| layer.values.contains(value)))
+    }
+
     /// The number of an origin; gives it one when it has none.
     pub(crate) fn intern(&mut self, shared: &Shared, origin: &Origin) -> u32 {
         if let Some(number) = self.numbers.get(origin) {
@@ -220,6 +233,9 @@ impl Staging {
         for row in rows.iter_mut().filter(|row| row.committed.is_some()) {
             state.active.put(row.name(names), row.cell.take());
         }
+        if let Some(layers) = &mut self.layers {
+            std::mem::swap(layers, &mut state.layers);
+        }
         drop(state);
         self.clear();
         change
@@ -231,6 +247,7 @@ impl Staging {
         self.undo.clear();
         self.new_origins.clear();
         self.numbers.clear();
+        self.layers = None;
         self.folds.bytes = 0;
         self.folds.ahead.clear();
     }
@@ -241,12 +258,19 @@ pub(crate) struct StagedRows<'a> {
     shared: &'a Shared,
     staging: &'a mut Staging,
     name: NameBuffer,
+    layer: Option<&'a mut Overlay>,
 }
 
 impl<'a> StagedRows<'a> {
     pub(crate) fn new(shared: &'a Shared, staging: &'a mut Staging, kind: Kind, key: &Key) -> Self {
         let name = NameBuffer::within(std::mem::take(&mut staging.scratch), kind, key);
-        Self { shared, staging, name }
+        Self { shared, staging, name, layer: None }
+    }
+
+    /// The same rows under a layer, which is read first and takes all writes.
+    pub(crate) fn under(mut self, layer: Option<&'a mut Overlay>) -> Self {
+        self.layer = layer;
+        self
     }
 
     /// Takes a row for one that is not there and was not read: so nobody need look.
@@ -255,6 +279,10 @@ impl<'a> StagedRows<'a> {
     }
 
     fn write(&mut self, sub: &[u8], cell: Cell) -> Result<(), RowError> {
+        if let Some(layer) = &mut self.layer {
+            self.name.with(sub, |row| layer.put(row, cell));
+            return Ok(());
+        }
         let written = self.name.with(sub, |row| self.staging.put(self.shared, row, cell));
         written.map_err(|error| row_error(&error))
     }
@@ -268,7 +296,11 @@ impl Drop for StagedRows<'_> {
 
 impl Rows for StagedRows<'_> {
     fn get(&self, sub: &[u8]) -> Result<Option<Bytes>, RowError> {
-        self.name.with(sub, |row| self.staging.get(self.shared, row)).map_err(|error| row_error(&error))
+        let get = |row: &[u8]| match self.layer.as_ref().and_then(|layer| layer.get(row)) {
+            Some(cell) => Ok(cell.clone()),
+            None => self.staging.get(self.shared, row),
+        };
+        self.name.with(sub, get).map_err(|error| row_error(&error))
     }
 
     fn origin(&self, number: u32) -> Result<Origin, RowError> {
@@ -282,6 +314,9 @@ impl RowsMut for StagedRows<'_> {
     }
 
     fn add(&mut self, sub: &[u8], value: Bytes) -> Result<(), RowError> {
+        if self.layer.is_some() {
+            return self.write(sub, Some(value));
+        }
         self.name.with(sub, |row| self.staging.put_unread(row, Some(value)));
         Ok(())
     }

@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::{
     cache::Cache,
+    layer::Layers,
     name,
     origins::Origins,
     overlay::{Cell, Overlay},
@@ -21,6 +22,8 @@ const MAX_CACHED_CHUNK: usize = 16 << 10;
 /// What lies in front of the engine.
 #[derive(Default)]
 pub(crate) struct State {
+    /// What undecided proposals would make of the rows below. It changes in one step with them.
+    pub(crate) layers: Layers,
     /// Rows committed since the last freeze.
     pub(crate) active: Overlay,
     /// Rows on their way to the engine.

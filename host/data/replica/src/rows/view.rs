@@ -9,7 +9,7 @@ use super::{
     leases::Lease,
     map::HashMap,
     name::{self, NameBuffer},
-    overlay::Cell,
+    overlay::{Cell, Overlay},
     scan::{self, Page, Part, Want},
     shared::{Shared, row_error},
     state::State,
@@ -28,11 +28,22 @@ pub(crate) struct Access<'a> {
     missed: RefCell<Vec<Want>>,
     /// Bytes at which a read of [rows](Self::rows) ends with fewer than it was asked for.
     enough: usize,
+    /// The session whose layer it reads.
+    session: Option<Origin>,
 }
 
 impl<'a> Access<'a> {
     pub(crate) fn new(shared: &'a Shared, supplied: &'a Supplied, inline: bool) -> Self {
-        Self { shared, supplied, inline, missed: RefCell::default(), enough: usize::MAX }
+        Self { shared, supplied, inline, missed: RefCell::default(), enough: usize::MAX, session: None }
+    }
+
+    /// The same for a reader that sees the undecided proposals of a session.
+    pub(crate) fn in_session(self, session: Option<Origin>) -> Self {
+        Self { session, ..self }
+    }
+
+    fn layer<'s>(&self, state: &'s State) -> Option<&'s Overlay> {
+        Some(&state.layers.get(self.session.as_ref()?)?.rows)
     }
 
     /// The same for a reader who goes on where a read has ended, and would rather have fewer rows than more bytes than these.
@@ -60,6 +71,9 @@ impl<'a> Access<'a> {
     pub(crate) fn row(&self, row: &[u8]) -> Result<Cell, RowError> {
         let want = {
             let state = self.shared.state();
+            if let Some(cell) = self.layer(&state).and_then(|layer| layer.get(row)) {
+                return Ok(cell.clone());
+            }
             if let Some(cell) = state.get(row) {
                 return Ok(cell);
             }
@@ -104,7 +118,7 @@ impl<'a> Access<'a> {
         {
             let state = self.shared.state();
             if !heads && let Some(page) = whole(&state, range, limit) {
-                return Ok(scan::merge(&state, range, &page, limit, keep));
+                return Ok(scan::merge(&state, self.layer(&state), range, &page, limit, keep));
             }
         }
         if let Some((lease, page)) = self.supplied.get(&want)
@@ -134,7 +148,7 @@ impl<'a> Access<'a> {
     ) -> Option<Part> {
         let part = |range: &Range, limit| {
             let state = self.shared.state();
-            lease.holds(&state).then(|| scan::merge(&state, range, page, limit, &keep))
+            lease.holds(&state).then(|| scan::merge(&state, self.layer(&state), range, page, limit, &keep))
         };
         let (mut rows, mut rest) = part(range, limit)?;
         while rows.len() < limit

@@ -96,10 +96,12 @@ pub struct Busy {
     key: Key,
     turn: TurnId,
     turn_comes: oneshot::Receiver<Hold>,
+    /// Whether the turn gives the text back at once.
+    only_reads: bool,
 }
 
-/// The right to edit a text, for the draft that asked for it.
-pub struct Permit(pub(crate) Hold);
+/// The right to edit a text, for the draft that asked for it. It is empty for one that has only waited to read.
+pub struct Permit(pub(crate) Option<Hold>);
 
 impl Texts {
     /// Bytes of memory beyond which an edit makes a plain document rich. Loading, merging and folding it take several times as much.
@@ -144,7 +146,7 @@ impl Texts {
         if let Some(slot) = table.slots.get_mut(key) {
             slot.queue.push_back((turn, sender));
         }
-        Acquired::Busy(Busy { texts: self.clone(), key: key.clone(), turn, turn_comes })
+        Acquired::Busy(Busy { texts: self.clone(), key: key.clone(), turn, turn_comes, only_reads: false })
     }
 
     /// An author as of its last committed edit, or `new` if none is remembered.
@@ -243,13 +245,19 @@ impl Drop for Hold {
 }
 
 impl Busy {
+    /// The same wait for a turn that needs only the holder's edits to be committed.
+    pub(crate) fn only_to_read(mut self) -> Self {
+        self.only_reads = true;
+        self
+    }
+
     /// Waits for the turn to edit the text. Not for ever: whoever holds it may itself wait for storage or for another
     /// text, but not for the outside, because what waits for that commits before.
     ///
     /// Who stops waiting loses the place in the queue and nothing else.
     pub async fn wait(mut self) -> Permit {
         match (&mut self.turn_comes).await {
-            Ok(hold) => Permit(hold),
+            Ok(hold) => Permit((!self.only_reads).then_some(hold)),
             // The sender is in the queue until it sends, or this is dropped.
             Err(_) => std::future::pending().await,
         }
@@ -281,7 +289,7 @@ impl std::fmt::Debug for Busy {
 
 impl std::fmt::Debug for Permit {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("Permit").field(&self.0.key).finish()
+        f.debug_tuple("Permit").field(&self.0).finish()
     }
 }
 

@@ -145,7 +145,7 @@ fn compare_and_set_compares_what_is_committed() {
             expected,
             value: bytes(value),
             writer: 1,
-            syncs_first: false,
+            session: None,
         };
         match node.group(vec![request]).results.remove(0) {
             Ok(Response::Compared(held, ticket)) => {
@@ -168,7 +168,7 @@ fn compare_and_set_compares_what_is_committed() {
         expected: Some(bytes("b")),
         value: bytes(value),
         writer: 1,
-        syncs_first: false,
+        session: None,
     };
     let outcome = node.group(vec![request("c"), request("d")]);
     let held: Vec<bool> =
@@ -182,7 +182,7 @@ fn compare_and_set_compares_what_is_committed() {
         expected: None,
         value: bytes("x"),
         writer: 1,
-        syncs_first: false,
+        session: None,
     };
     assert!(matches!(node.group(vec![of_a_set]).results[0], Err(CommitError::Invalid(_))));
     assert_eq!(node.core.health(), Health::Ok);

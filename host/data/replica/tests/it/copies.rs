@@ -261,20 +261,6 @@ fn turns_never_leave_by_half() {
 }
 
 #[test]
-fn a_batch_that_syncs_first_reaches_no_peer_before_the_sync() {
-    let mut node = Node::with(config(1, Durability::default()));
-    let mut peer = Node::new(2);
-    let mut batch = node.batch(|draft| draft.register_set(&key("r"), bytes("1")).unwrap());
-    batch.sync_first();
-    node.one(Request::Commit(batch)).unwrap();
-    peer.pull(&mut node).unwrap();
-    assert!(peer.register("r").is_none() && node.core.wants_sync());
-    node.core.sync().unwrap();
-    peer.pull(&mut node).unwrap();
-    assert_eq!(peer.register("r"), Some(bytes("1")));
-}
-
-#[test]
 fn batches_leave_although_local_writes_never_pause() {
     let mut node = Node::with(config(1, Durability::default()));
     let turn = |draft: &mut Draft| {

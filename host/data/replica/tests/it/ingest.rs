@@ -181,7 +181,7 @@ fn a_default_gives_way_to_what_others_wrote_before() {
         expected: None,
         value: bytes("default"),
         writer: 1,
-        syncs_first: false,
+        session: None,
     };
     new.one(expected).unwrap();
     old.commit(|draft| draft.map_set(&key("m"), b"g", bytes("chosen")).unwrap());

@@ -18,6 +18,7 @@ mod logs;
 mod lost;
 mod misses;
 mod open_files;
+mod proposals;
 mod reclaim;
 mod rich;
 mod text;

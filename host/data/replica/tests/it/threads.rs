@@ -181,7 +181,7 @@ async fn compare_and_set_lets_one_of_many_through() {
                 let kind = Kind::Register;
                 let field = bytes("");
                 replica
-                    .compare_and_set((kind, key("lock"), field), None, value, n, false, |_| ())
+                    .compare_and_set((kind, key("lock"), field), None, value, n, None, |_| ())
                     .await
                     .unwrap()
                     .0

@@ -1,33 +1,30 @@
 //! Cluster locks, as turns and operators use them.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use numax_crdt::{Dot, Key, NodeId, VersionVector};
-use numax_locks::{Counters, Found, HolderState, Locks, Membership, Release, Request};
-use numax_replica::{Draft, Replica};
-use numax_runtime::{ClusterHold, Confirmation};
-use parking_lot::Mutex;
-use tokio::sync::{mpsc, oneshot};
+use numax_crdt::{Key, NodeId};
+use numax_locks::{Counters, Edit, Found, HolderState, Locks, Membership, Owner, Query, Request};
+use numax_replica::Draft;
+use numax_runtime::{ClusterHold, LockRefusal, LockRequest};
+use tokio::sync::oneshot;
 
+use super::share::Share;
 use super::{ClaimService, Role};
 use crate::lock_driver::{self, LockCall};
 use crate::task::Call;
 use crate::{STOPPED, storage};
 
-/// The longest time for which a node that stops or retires waits to release its locks. Those that it still holds then are recovered.
+/// The longest time for which a node that stops or retires waits to release its locks. Those that it still holds then are taken over.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The longest time for which an operator waits for a takeover.
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(10);
+
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 const DETACHED: &str = "this datastore has been in a cluster, so the node cannot take locks alone; start it in its cluster, \
                         or, if it is a copy that was restored with --other-cluster, make it its own voter with \
                         `--node-name NAME --voter NAME`";
-
-const RELEASED: &str = "an operator or a recovery released the lock while the turn was running";
-
-/// Numbers the turns of all nodes in this process.
-static LAST_TURN: AtomicU64 = AtomicU64::new(0);
 
 /// A node's claim on a cluster lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,8 +41,10 @@ pub struct HeldLock {
     pub since_ms: u64,
     /// False while the vote has yet to elect the claim. Such a claim is evicted if it blocks a turn.
     pub is_held: bool,
-    /// Who can free it.
+    /// Who will free it.
     pub state: HolderState,
+    /// False for the hold of an older release. Releasing that can let an unconfirmed batch arrive after later turns.
+    pub can_be_taken_over: bool,
     /// How many turns on this node wait for it.
     pub waiting: usize,
     key: Key,
@@ -55,90 +54,31 @@ pub struct HeldLock {
 /// What a node knows about the cluster locks without reading rows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LockStatus {
-    /// The locks at the node's last read of them, which is up to 1 s old, or 5 s if it found none. A hold that has ended since shows
-    /// as [`HolderState::Releasing`] on its own node.
+    /// The locks at the node's last read of them, which is up to 1 s old, or 2 s if it found none.
     pub locks: Vec<HeldLock>,
     /// How many turns on this node wait for a lock.
     pub waiting: usize,
-    /// The names of the members that have yet to respond to this node's recovery.
-    pub recovery_waits_for: Vec<String>,
+    /// The node whose session this process has last taken over, and when, in Unix milliseconds.
+    pub last_takeover: Option<(String, u64)>,
     /// What has happened since the process started.
     pub counters: Counters,
 }
 
-/// A turn's place in the protocol, from its request to its end.
-struct Share {
-    turn: u64,
-    key: Key,
-    replica: Replica,
-    protocol: Arc<Mutex<Locks>>,
-    /// None once the turn has finished.
-    calls: Option<mpsc::UnboundedSender<Call>>,
-}
-
-impl ClusterHold for Share {
-    fn check(&self) -> Confirmation {
-        let key = self.key.clone();
-        let replica = self.replica.clone();
-        let protocol = self.protocol.clone();
-        Box::pin(async move {
-            // The rows decide, because they change together with the writes that follow a release.
-            let found = lock_driver::read(&replica, Some(key.clone())).await?;
-            let protocol = protocol.lock();
-            let is_held = found.iter().flat_map(|(_, entries)| entries).any(|entry| {
-                entry.node == replica.node() && protocol.holder_state(&key, entry) == HolderState::Running
-            });
-            if is_held { Ok(()) } else { Err(RELEASED.to_owned()) }
-        })
-    }
-
-    fn finish(mut self: Box<Self>, batch: Option<Dot>) -> Confirmation {
-        let (reply, result) = oneshot::channel();
-        if let Some(calls) = self.calls.take() {
-            // A task that has ended drops the reply, which gives the error below.
-            let _ = calls.send(Call::Lock(LockCall::Finish(self.turn, batch, reply)));
-        }
-        Box::pin(async { result.await.map_err(|_| STOPPED)? })
-    }
-}
-
-impl Drop for Share {
-    fn drop(&mut self) {
-        if let Some(calls) = self.calls.take() {
-            // A task that has ended needs no word.
-            let _ = calls.send(Call::Lock(LockCall::Cancel(self.turn)));
-        }
-    }
-}
-
 impl ClaimService {
     /// See [`Backend::lock`](numax_runtime::Backend::lock).
-    pub async fn lock(&self, key: Key, deadline: Instant) -> Result<Option<Box<dyn ClusterHold>>, String> {
+    pub async fn lock(&self, request: LockRequest) -> Result<Option<Box<dyn ClusterHold>>, LockRefusal> {
         match self.role {
-            Role::Detached => return Err(DETACHED.to_owned()),
+            Role::Detached => return Err(DETACHED.to_owned().into()),
             Role::Configured if !self.is_only_node => {}
             Role::Configured | Role::Alone | Role::Deterministic => return Ok(None),
         }
-        let running = self.running.get().ok_or(STOPPED)?;
+        let running = self.running.get().ok_or_else(|| STOPPED.to_owned())?;
         let replica = self.host.open_for_module().await?;
-        let unix_ms = replica.now_ms();
-        if !running.lineage.is_saved() && !self.voters.is_empty() {
-            let lineage = running.lineage.clone();
-            numax_tasks::spawn_blocking(move || lineage.save()).await.map_err(|_| STOPPED)??;
-        }
-        let request =
-            Request { key, unix_ms, deadline: millis(deadline.saturating_duration_since(running.started)) };
-        let share = Share {
-            turn: LAST_TURN.fetch_add(1, Ordering::Relaxed),
-            key: request.key.clone(),
-            replica,
-            protocol: running.protocol.clone(),
-            calls: Some(running.calls.clone()),
-        };
-        let (reply, granted) = oneshot::channel();
-        self.send(LockCall::Lock(share.turn, request, reply));
-        granted.await.map_err(|_| STOPPED)??;
-        Ok(Some(Box::new(share)))
+        let LockRequest { key, deadline, awaits_takeover } = request;
+        let deadline = millis(deadline.saturating_duration_since(running.started));
+        let request = Request { key, unix_ms: replica.now_ms(), deadline, awaits_takeover };
+        let share = Share::acquire(running.calls.clone(), request, replica.reader(), self.voters.majority());
+        Ok(Some(Box::new(share.await?)))
     }
 
     /// Without a task, the call's reply is dropped.
@@ -162,9 +102,7 @@ impl ClaimService {
             }
         };
         if tokio::time::timeout(limit, released).await.is_err() {
-            tracing::warn!(
-                "this node could not release all its locks; they stay locked until it runs again or is retired"
-            );
+            tracing::warn!("this node could not release all its locks; the other nodes will take them over");
         }
     }
 
@@ -189,7 +127,7 @@ impl ClaimService {
         let (reply, membership) = oneshot::channel();
         self.send(LockCall::Members(reply));
         let membership = membership.await.unwrap_or_default();
-        let found = lock_driver::read(replica, None).await?;
+        let found = lock_driver::read(replica, Query::All).await?;
         Ok(describe(&running.protocol.lock(), &found, &membership))
     }
 
@@ -201,25 +139,34 @@ impl ClaimService {
         LockStatus {
             locks: describe(&protocol, &found, &membership),
             waiting: protocol.waiting(),
-            recovery_waits_for: protocol.recovery_waits_for(),
+            last_takeover: self.locks.last_takeover.lock().clone(),
             counters: protocol.counters(),
         }
     }
 
-    /// Removes a claim that [`read_locks`](Self::read_locks) has listed, whatever its state. Returns false if it was released meanwhile.
-    pub async fn force_release(&self, lock: &HeldLock) -> Result<bool, String> {
+    /// Frees a name that [`read_locks`](Self::read_locks) has listed, whatever its state. That takes the holder's whole session over.
+    /// The hold of an older release is only removed.
+    pub async fn force_release(&self, lock: &HeldLock) -> Result<(), String> {
         let replica = &self.host.open().await?;
-        let release =
-            Release { key: lock.key.clone(), owner: lock.owner.clone(), after: VersionVector::new() };
-        let edit = move |replica: &Replica, draft: &mut Draft| {
-            Ok((release.apply(&replica.reader(), draft)?, draft.take()))
-        };
-        let (released, batch) = storage::with_draft(replica, edit).await?;
-        storage::commit_durably(replica, batch).await?;
-        for (_, entries) in &mut self.locks.surveyed.lock().0 {
+        if let Some(Owner { session, .. }) = Owner::parse(&lock.owner) {
+            self.send(LockCall::TakeOver(session));
+            let freed = async {
+                while self.read_locks().await?.iter().any(|held| held.owner == lock.owner) {
+                    tokio::time::sleep(10 * POLL_INTERVAL).await;
+                }
+                Ok::<_, String>(())
+            };
+            let late = |_| "the takeover has not ended in time, and goes on; see `numax status`".to_owned();
+            tokio::time::timeout(TAKEOVER_TIMEOUT, freed).await.map_err(late)??;
+        } else {
+            let release = Edit::Release(lock.key.clone(), lock.owner.clone());
+            let edit = move |_: &_, draft: &mut Draft| release.apply(draft).map(|()| draft.take());
+            storage::commit_durably(replica, storage::with_draft(replica, edit).await?).await?;
+        }
+        for (_, entries) in &mut self.locks.surveyed.lock().0.locks {
             entries.retain(|entry| entry.owner != lock.owner);
         }
-        Ok(released)
+        Ok(())
     }
 }
 
@@ -228,7 +175,7 @@ fn millis(time: Duration) -> u64 {
 }
 
 fn describe(protocol: &Locks, found: &Found, membership: &Membership) -> Vec<HeldLock> {
-    let claims = found.iter().flat_map(|(key, entries)| entries.iter().map(move |entry| (key, entry)));
+    let claims = found.locks.iter().flat_map(|(key, entries)| entries.iter().map(move |entry| (key, entry)));
     let held = claims.filter_map(|(key, entry)| {
         let (module, name) = numax_locks::name_of(key)?;
         Some(HeldLock {
@@ -238,7 +185,8 @@ fn describe(protocol: &Locks, found: &Found, membership: &Membership) -> Vec<Hel
             node_name: membership.name_of(entry.node),
             since_ms: entry.time_ms,
             is_held: entry.marked,
-            state: protocol.holder_state(key, entry),
+            state: protocol.holder_state(entry),
+            can_be_taken_over: Owner::parse(&entry.owner).is_some(),
             waiting: protocol.waiting_for(key),
             key: key.clone(),
             owner: entry.owner.clone(),

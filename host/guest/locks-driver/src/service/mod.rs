@@ -2,6 +2,7 @@
 
 mod clock;
 mod locks;
+mod share;
 mod sole_voter;
 
 use std::io;
@@ -20,7 +21,6 @@ use tokio::task::JoinError;
 pub use self::locks::{HeldLock, LockStatus};
 use crate::conflicts::ConflictWatch;
 use crate::host::{Host, Members};
-use crate::lineage::Lineage;
 use crate::lock_driver::{LockDriver, Shared};
 use crate::task::{self, Call, Network, Task};
 use crate::{STOPPED, seat_file, storage};
@@ -82,7 +82,6 @@ enum Role {
 
 struct Running {
     protocol: Arc<Mutex<Locks>>,
-    lineage: Arc<Lineage>,
     started: Instant,
     calls: mpsc::UnboundedSender<Call>,
 }
@@ -152,21 +151,18 @@ impl ClaimService {
                 (Config::new(replica.node(), self.name.clone(), self.voters.clone(), seat), rand::random())
             }
         };
-        let folder = self.host.folder().to_owned();
-        let lineage = numax_tasks::spawn_blocking(move || Lineage::load(folder)).await;
-        let lineage = Arc::new(lineage?);
-        let mut protocol = Locks::new(numax_locks::Config::new(config, lineage.token()), run);
+        let mut protocol = Locks::new(numax_locks::Config::new(config, replica.session()), run);
         protocol
             .claims()
             .delay_joining(self.is_restored_sole_voter.then(|| sole_voter::first_reason(network.is_some())));
         let protocol = Arc::new(Mutex::new(protocol));
         let started = Instant::now();
         let (calls, incoming) = mpsc::unbounded_channel();
-        let locks = LockDriver::new(protocol.clone(), replica.clone(), lineage.clone(), self.locks.clone());
+        let locks = LockDriver::new(protocol.clone(), replica.clone(), self.locks.clone());
         let task =
             Task::new(protocol.clone(), started, replica, file, locks, self.role == Role::Deterministic);
         numax_tasks::spawn(task.run(incoming, network.unwrap_or_else(Network::none)));
-        Ok(Running { protocol, lineage, started, calls })
+        Ok(Running { protocol, started, calls })
     }
 
     /// Ends the task. Calls that are running return an error.

@@ -259,7 +259,7 @@ mod tests {
     }
 
     fn commit(flow: &Arc<Flow>, module: usize, dot: Option<Dot>, bytes: usize, now: Instant) {
-        flow.send(module, bytes).committed(&CommitTicket { position: 0, dot, bytes }, || now);
+        flow.send(module, bytes).committed(&CommitTicket { position: 0, dot, bytes, proposed: None }, || now);
     }
 
     #[test]

@@ -45,6 +45,13 @@ impl CopyGate {
         outcome
     }
 
+    /// Notes that so many nodes store a batch.
+    pub(super) fn stored(&self, batch: Dot, copies: usize) {
+        if copies >= self.wanted.enough() {
+            *self.last.lock() = Some((batch, Ok(self.wanted.enough())));
+        }
+    }
+
     pub(super) fn expected(&self) -> usize {
         self.bus.copies().expected(self.wanted)
     }

@@ -144,6 +144,12 @@ impl Gate {
         *self.written.lock() = Some(batch);
     }
 
+    /// The same for a batch that so many nodes are known to store.
+    pub(crate) fn wrote_with_copies(&self, batch: Dot, copies: usize) {
+        self.wrote(batch);
+        self.copies.iter().for_each(|gate| gate.stored(batch, copies));
+    }
+
     /// The last batch that it has committed since this was last asked.
     pub(crate) fn take_written(&self) -> Option<Dot> {
         self.written.lock().take()

@@ -32,7 +32,7 @@ use counters::{Counters, Gauges};
 use deadlocks::{Contested, Exclusive};
 use log::{LOG_LINES_PER_SECOND, LogRoom};
 use numax_crdt::limits::MAX_KEY;
-use numax_limits::{Account, Bucket, FilePermit, Guarantee, KeyedLock, Pools, Processors, Rate};
+use numax_limits::{Account, Bucket, FilePermit, Guarantee, KeyedLock, Pools, Processors, Rate, WeakMap};
 use numax_policy::{Capability, Policy, Subject, denial};
 use numax_replica::Seldom;
 use pace::{Paces, SENT_BYTES_PER_SECOND, lookup_rate};
@@ -42,6 +42,7 @@ use std::sync::Arc;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 use storage::Storage;
+use tokio::sync::OwnedSemaphorePermit;
 use traffic::Traffic;
 
 /// Distinct denials that are logged for one module. A guest that asks for a thousand different keys it may not have
@@ -92,6 +93,8 @@ struct Lasting {
     log_room: LogRoom,
     paces: Paces,
     locks: KeyedLock<Exclusive>,
+    /// The local locks that turns have taken together with the cluster lock of the same name.
+    shared_locks: WeakMap<Exclusive, Option<OwnedSemaphorePermit>>,
     contested: Contested,
     counters: Counters,
     /// Commits that fail one after the other, as on a full disk.
@@ -118,6 +121,7 @@ impl ModuleGrant {
             paces: Paces::new(now),
             blocking: BlockingPermits::default(),
             locks: KeyedLock::default(),
+            shared_locks: WeakMap::default(),
             contested: Contested::default(),
             counters: Counters::default(),
             failed: Seldom::default(),
@@ -265,6 +269,16 @@ impl ModuleGrant {
 
     pub(crate) fn locks(&self) -> &KeyedLock<Exclusive> {
         &self.module.locks
+    }
+
+    /// The local lock for a turn that has a share of the node's hold on its name. That already excludes the other turns with a share.
+    /// So the turn need not wait for their undecided batches, which keep the local lock from all other turns.
+    pub(crate) async fn lock_with_share(&self, lock: Exclusive) -> Arc<Option<OwnedSemaphorePermit>> {
+        if let Some(shared) = self.module.shared_locks.find(&lock) {
+            return shared;
+        }
+        let permit = self.module.locks.lock(lock).await;
+        self.module.shared_locks.get(lock, || permit)
     }
 
     /// Whether the module may make a call: the one place where that is decided, audited and charged.

@@ -116,6 +116,12 @@ pub(super) async fn end_turn(
     attempt: &Attempt,
     returned: Returned,
 ) -> Result<Outcome, Failure> {
+    if session.holds_cluster_lock()
+        && session.step(|draft| attempt.is_superseded(draft)).await.is_ok_and(|it| it)
+    {
+        session.fail_turn().await?;
+        return Ok(Outcome::Done);
+    }
     let (added, outcome) = match returned {
         Returned::Done => (session.end_job(|draft, now_ms| attempt.done(draft, now_ms)).await, Outcome::Done),
         Returned::Later(delay_ms) => {
@@ -128,8 +134,9 @@ pub(super) async fn end_turn(
         Failure::Retry(format!("the job's end cannot be added to the handler's last turn: {error}"))
     })?;
     match session.commit().await {
-        // An unconfirmed batch is applied on this node, and the job's end is kept or lost together with the handler's writes.
-        Ok(()) | Err(RunError::LockUnconfirmed(_)) => Ok(outcome),
+        Ok(()) => Ok(outcome),
+        // The job's end is published or void together with the handler's writes. Until then, the job must not start again.
+        Err(RunError::LockUnconfirmed(_)) if session.is_published().await => Ok(outcome),
         Err(error) => Err(error.into()),
     }
 }

@@ -368,7 +368,7 @@ impl Reactive {
             // Memory that may never be there would keep the handler from all other changes.
             Err(RunError::Busy(_)) => Outcome::Transient,
             Err(RunError::Commit(_)) if instance.has_lost_turn() => Outcome::Transient,
-            Err(RunError::LockUnconfirmed(_) | RunError::LockReleased(_)) => Outcome::Transient,
+            Err(RunError::LockUnconfirmed(_) | RunError::LockLost(_)) => Outcome::Transient,
             Err(RunError::Commit(_) | RunError::Unavailable(_)) => Outcome::NodeFailed,
             _ if instance.take_unavailable() || refusals() != before => Outcome::Transient,
             _ => Outcome::Failed,

@@ -74,7 +74,7 @@ pub(super) fn failed(error: &RunError) -> Response<WasiBody> {
         RunError::Commit(_) => {
             plain(StatusCode::SERVICE_UNAVAILABLE, "the write is not confirmed, and may or may not be kept")
         }
-        RunError::Unavailable(_) | RunError::LockReleased(_) => {
+        RunError::Unavailable(_) | RunError::LockLost(_) => {
             plain(StatusCode::SERVICE_UNAVAILABLE, "the node is temporarily unavailable")
         }
         RunError::Copies(TooFewCopies::Unconfirmed { .. }) => {

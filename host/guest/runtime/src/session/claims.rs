@@ -43,7 +43,7 @@ impl Session {
         if let Err(error) = self.commit().await {
             // The guest is stopped at its next commit point, before any output leaves.
             self.lost = Some(Lost::Commit);
-            if matches!(error, RunError::LockUnconfirmed(_) | RunError::LockReleased(_)) {
+            if matches!(error, RunError::LockUnconfirmed(_) | RunError::LockLost(_)) {
                 return Err(self.stop_with(error));
             }
             return Err(SessionError::Unavailable(error.to_string()));

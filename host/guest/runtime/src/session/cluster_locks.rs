@@ -1,16 +1,16 @@
 //! `turn.lock` and `turn.once`. docs/design/turns.md explains the rules.
 //!
-//! A turn first gets a share of the node's hold on a name, and then takes the local lock of that name. It keeps both until its
-//! batch is applied. The guest then waits for the hold's confirmation inside its commit point, so no output can leave earlier.
+//! A turn first gets a share of the node's hold on a name, and then takes the local lock of that name. From then on it reads
+//! the undecided batches of the node's session too. It keeps the share until its batch is proposed, and the local lock until that is
+//! decided.
 
 use super::holding::{MAX_LOCKS, Timeout};
-use super::{Cost, Lost, ModuleGrant, Session, SessionError, fits};
-use crate::backend::{ClusterHold, Confirmation};
-use crate::error::RunError;
+use super::{Cost, ModuleGrant, Session, SessionError, fits};
+use crate::backend::{ClusterHold, LockRefusal, LockRequest};
 use crate::grant::deadlocks::Exclusive;
 use bytes::Bytes;
 use numax_crdt::limits::RESERVED_PREFIX;
-use numax_crdt::{Dot, Key};
+use numax_crdt::{Key, Origin};
 use numax_expiry::{MAX_DURATION_MS, RECEIPTS};
 use numax_policy::Capability;
 use numax_replica::Draft;
@@ -18,10 +18,12 @@ use numax_traces::Span;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::sync::oneshot;
 
 /// How long one call waits for all its names.
 const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The same if the holder of one of them is down. A takeover ends within this time.
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long after the deadline the node's own error is awaited. It can name the holder.
 const ERROR_GRACE: Duration = Duration::from_millis(250);
@@ -36,6 +38,10 @@ const LOCKS: &str = "__nx/locks/";
 pub(super) struct ClusterLocks {
     /// The turn's share of each hold. There are none outside a cluster.
     shares: BTreeMap<Exclusive, Option<Box<dyn ClusterHold>>>,
+    /// Set when the turn begins to read in the session of its shares. Its batch must then be a proposal.
+    session: Option<Origin>,
+    /// Whether an earlier call has taken a name that other requests want too, as they do not want the key of `once`.
+    blocks_others: bool,
     grant: Arc<ModuleGrant>,
     since: Instant,
     _span: Span,
@@ -47,35 +53,30 @@ impl Drop for ClusterLocks {
     }
 }
 
-/// The cluster locks of a turn whose batch is on its way to the committer. Dropping this gives them up.
-pub(super) struct Ending {
-    locks: Box<ClusterLocks>,
-    confirmations: oneshot::Sender<Vec<Confirmation>>,
-}
-
-impl Ending {
-    /// Ends the shares. It must run before the local locks are freed: the next turn may only read, and then waits for this batch.
-    pub(super) fn finish(mut self, batch: Option<Dot>) {
-        let shares = std::mem::take(&mut self.locks.shares).into_values().flatten();
-        // The receiver is gone if the call was cancelled.
-        let _ = self.confirmations.send(shares.map(|share| share.finish(batch)).collect());
+impl ClusterLocks {
+    pub(super) fn session(&self) -> Option<Origin> {
+        self.session
     }
 
-    /// One [check](ClusterHold::check) for each hold.
-    pub(super) fn checks(&self) -> Vec<Confirmation> {
-        self.locks.shares.values().flatten().map(|share| share.check()).collect()
+    pub(super) fn take_shares(&mut self) -> impl Iterator<Item = Box<dyn ClusterHold>> + use<> {
+        std::mem::take(&mut self.shares).into_values().flatten()
     }
 
-    /// Whether the turn's batch has peers to go to.
-    pub(super) fn is_clustered(&self) -> bool {
-        self.locks.shares.values().any(Option::is_some)
+    fn session_of_shares(&self) -> Option<Origin> {
+        self.shares.values().flatten().map(|share| share.session()).next()
     }
 }
 
-/// Receives the confirmations of an [`Ending`].
-type Finished = oneshot::Receiver<Vec<Confirmation>>;
+/// A name that a call takes.
+struct Wanted<'a> {
+    name: &'a str,
+    key: Key,
+    lock: Exclusive,
+    /// Whether the call must take the local lock too.
+    needs_local: bool,
+}
 
-/// The names that one call has taken, each with whether the turn already had its local lock.
+/// The names that one call has taken, each with whether it took the local lock.
 type Taken = Vec<(Exclusive, bool)>;
 
 impl Session {
@@ -93,7 +94,9 @@ impl Session {
         names.dedup();
         let mut taken = Taken::new();
         let result = self.take_names(&names, &mut taken).await;
-        self.keep_if_ok(taken, result)
+        self.keep_if_ok(taken, result)?;
+        self.cluster_locks.iter_mut().for_each(|locks| locks.blocks_others = true);
+        Ok(())
     }
 
     /// See `turn.once`.
@@ -137,15 +140,18 @@ impl Session {
 
     /// Takes those of the sorted names that the turn does not hold yet.
     async fn take_names(&mut self, names: &[String], taken: &mut Taken) -> Result<(), SessionError> {
-        let held = self.cluster_locks.as_ref().map(|locks| &locks.shares);
-        let locks = names.iter().map(|name| (Exclusive::lock(self.grant.identity(), name), name));
-        let new = Vec::from_iter(locks.filter(|(lock, _)| !held.is_some_and(|held| held.contains_key(lock))));
+        let mut new = Vec::new();
+        for name in names {
+            let lock = Exclusive::lock(self.grant.identity(), name);
+            if !self.has_share(lock) {
+                let needs_local = !self.locks.contains_key(&lock);
+                new.push(Wanted { name, key: self.module_key(LOCKS, name)?, lock, needs_local });
+            }
+        }
         if new.is_empty() {
             return Ok(());
         }
-        if self.named_locks() + new.iter().filter(|(lock, _)| !self.locks.contains_key(lock)).count()
-            > MAX_LOCKS
-        {
+        if self.named_locks() + new.iter().filter(|wanted| wanted.needs_local).count() > MAX_LOCKS {
             return Err(too_many_locks());
         }
         if let Some(document) = self.open.iter().flat_map(|open| open.draft.held_texts()).next() {
@@ -158,64 +164,116 @@ impl Session {
         let mut span = Span::child("lock");
         let began = Instant::now();
         span.set("numax.locks", new.len());
-        let waited = async {
-            let total = new.len();
-            for (done, (lock, name)) in new.into_iter().enumerate() {
-                taken.push((lock, self.locks.contains_key(&lock)));
-                let result = self.take_name(lock, name, began + TIMEOUT).await;
-                result.map_err(|error| with_progress(error, done, total))?;
-            }
-            Ok(())
-        };
-        let waited: Result<(), SessionError> = waited.await;
+        let waited = self.take_in_order(&new, taken).await;
         span.end(&waited);
         let metrics = self.grant.lock_metrics();
         metrics.waits.record(began.elapsed());
         if waited.is_ok() { &metrics.acquired } else { &metrics.unavailable }.add(1);
         waited?;
+        self.enter_lock_session().await?;
         if self.open.as_ref().is_some_and(|open| !open.draft.is_empty()) {
             self.step(Draft::drop_overtaken_writes).await?;
         }
-        self.lock_enqueued_jobs().await
-    }
-
-    async fn take_name(
-        &mut self,
-        lock: Exclusive,
-        name: &str,
-        deadline: Instant,
-    ) -> Result<(), SessionError> {
-        let key = self.module_key(LOCKS, name)?;
-        let has_local = self.locks.contains_key(&lock);
-        let backend = self.backend.clone();
-        let grant = self.grant.clone();
-        let acquire = async {
-            let share = backend.lock(key, deadline).await?;
-            let permit = if has_local { None } else { grant.locks().lock(lock).await };
-            Ok((share, permit))
-        };
-        let timeout = Timeout { at: deadline + ERROR_GRACE, stated: TIMEOUT, gives_way: true };
-        let acquired = self.waiter(lock, name).wait_until(timeout, acquire).await?;
-        let (share, permit) = acquired.map_err(SessionError::Unavailable)?;
-        if !has_local {
-            self.locks.insert(lock, permit);
-            self.memory.holds_lock = true;
-        }
-        self.keep_share(lock, share);
         Ok(())
     }
 
-    fn keep_share(&mut self, lock: Exclusive, share: Option<Box<dyn ClusterHold>>) {
+    fn has_share(&self, lock: Exclusive) -> bool {
+        self.cluster_locks.as_ref().is_some_and(|locks| locks.shares.contains_key(&lock))
+    }
+
+    /// Takes the names one by one. It waits for a takeover without holding any of them, and then starts again.
+    async fn take_in_order(&mut self, names: &[Wanted<'_>], taken: &mut Taken) -> Result<(), SessionError> {
+        let began = Instant::now();
+        let mut limit = TIMEOUT;
+        while let Some(wanted) = names.get(taken.len()) {
+            let done = taken.len();
+            let result = self.take_name(wanted, (began, limit), false).await;
+            if !result.map_err(|error| with_progress(error, done, names.len()))? {
+                self.give_up(taken);
+                if self.cluster_locks.as_ref().is_some_and(|locks| locks.blocks_others) {
+                    return Err(SessionError::Unavailable(format!(
+                        "the node that holds the lock {:?} has failed, and this turn cannot wait for the takeover while it \
+                         holds other locks; try again",
+                        wanted.name
+                    )));
+                }
+                limit = TAKEOVER_TIMEOUT;
+                if !self.take_name(wanted, (began, limit), true).await? {
+                    continue;
+                }
+            }
+            taken.push((wanted.lock, wanted.needs_local));
+            if taken.len() <= done {
+                // The names before it must come first, or two calls could wait for each other.
+                self.give_up(taken);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns false if the name needs a takeover, and the call does not wait for that.
+    async fn take_name(
+        &mut self,
+        wanted: &Wanted<'_>,
+        (began, limit): (Instant, Duration),
+        awaits_takeover: bool,
+    ) -> Result<bool, SessionError> {
+        let Wanted { name, lock, needs_local, .. } = *wanted;
+        let deadline = began + limit;
+        let request = LockRequest { key: wanted.key.clone(), deadline, awaits_takeover };
+        let backend = self.backend.clone();
         let grant = self.grant.clone();
+        let acquire = async {
+            let share = backend.lock(request).await?;
+            let local = match &share {
+                _ if !needs_local => None,
+                Some(_) => Some(grant.lock_with_share(lock).await),
+                None => Some(Arc::new(grant.locks().lock(lock).await)),
+            };
+            Ok((share, local))
+        };
+        let timeout = Timeout { at: deadline + ERROR_GRACE, stated: limit, gives_way: true };
+        let (share, local) = match self.waiter(lock, name).wait_until(timeout, acquire).await? {
+            Ok(acquired) => acquired,
+            Err(LockRefusal::HolderDown) => return Ok(false),
+            Err(LockRefusal::Unavailable(why)) => return Err(SessionError::Unavailable(why)),
+        };
+        let earlier = self.cluster_locks.as_ref().and_then(|locks| locks.session_of_shares());
+        if earlier.is_some() && earlier != share.as_ref().map(|share| share.session()) {
+            let why = "this node's locks were taken over while the turn was running; try again";
+            return Err(SessionError::Unavailable(why.to_owned()));
+        }
+        if let Some(local) = local {
+            self.locks.insert(lock, local);
+            self.memory.holds_lock = true;
+        }
         let locks = self.cluster_locks.get_or_insert_with(|| {
             Box::new(ClusterLocks {
                 shares: BTreeMap::new(),
+                session: None,
+                blocks_others: false,
                 grant,
                 since: Instant::now(),
                 _span: Span::child("hold"),
             })
         });
         locks.shares.insert(lock, share);
+        Ok(true)
+    }
+
+    /// Lets the turn read what the earlier holders on this node have proposed.
+    async fn enter_lock_session(&mut self) -> Result<(), SessionError> {
+        let Some(session) = self.cluster_locks.as_ref().and_then(|locks| locks.session_of_shares()) else {
+            return Ok(());
+        };
+        self.open().await?.draft.set_session(Some(session));
+        self.cluster_locks.iter_mut().for_each(|locks| locks.session = Some(session));
+        Ok(())
+    }
+
+    /// The session in which the open turn reads and writes.
+    pub(super) fn lock_session(&self) -> Option<Origin> {
+        self.cluster_locks.as_ref()?.session
     }
 
     /// Keeps other nodes from a name that belongs to an interface and not to a module, until the turn ends. The caller must exclude
@@ -225,83 +283,46 @@ impl Session {
         let path = format!("{LOCKS}{interface}/{name}");
         let lock = Exclusive::lock(self.grant.identity(), &path);
         let key = Key::new(path).map_err(|error| SessionError::Invalid(error.to_string()))?;
-        let deadline = Instant::now() + TIMEOUT;
-        let timeout = Timeout { at: deadline + ERROR_GRACE, stated: TIMEOUT, gives_way: true };
-        let backend = self.backend.clone();
-        let waiter = self.waiter(lock, name);
-        let acquired = waiter.wait_until(timeout, backend.lock(key, deadline)).await?;
-        if let Some(share) = acquired.map_err(SessionError::Unavailable)? {
-            self.keep_share(lock, Some(share));
+        let mut taken = Taken::new();
+        self.take_in_order(&[Wanted { name, key, lock, needs_local: false }], &mut taken).await?;
+        let entered = self.enter_lock_session().await;
+        if self.lock_session().is_none() {
+            self.give_up(&mut taken);
         }
-        Ok(())
+        entered
     }
 
     /// Ends a call. One that has failed gives up the names that it took.
-    fn keep_if_ok<T>(&mut self, taken: Taken, result: Result<T, SessionError>) -> Result<T, SessionError> {
+    fn keep_if_ok<T>(
+        &mut self,
+        mut taken: Taken,
+        result: Result<T, SessionError>,
+    ) -> Result<T, SessionError> {
+        // A turn that has read undecided batches needs a confirmation, and so a share.
+        let needs_them = |locks: &ClusterLocks| locks.session.is_some() && locks.shares.len() == taken.len();
         if result.is_ok() {
             self.enter_locked_section();
-            return result;
+        } else if !self.cluster_locks.as_deref().is_some_and(needs_them) {
+            self.give_up(&mut taken);
         }
-        let Some(locks) = &mut self.cluster_locks else { return result };
-        for (lock, had_local) in taken {
+        result
+    }
+
+    fn give_up(&mut self, taken: &mut Taken) {
+        let Some(locks) = &mut self.cluster_locks else { return };
+        for (lock, took_local) in taken.drain(..) {
             locks.shares.remove(&lock);
-            if !had_local {
+            if took_local {
                 self.locks.remove(&lock);
             }
         }
         self.cluster_locks.take_if(|locks| locks.shares.is_empty());
         self.update_holds_lock();
-        result
     }
 
     /// Whether the open turn holds a cluster lock.
     pub(crate) fn holds_cluster_lock(&self) -> bool {
         self.cluster_locks.is_some()
-    }
-
-    /// Commits a turn that holds cluster locks, and waits until a majority has confirmed their holds.
-    pub(super) async fn commit_locked(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
-        let (ending, finished) = self.end_cluster_locks().unzip();
-        self.commit_batch(held, ending).await?;
-        self.wait_for_majority(finished).await
-    }
-
-    /// Hands the turn's cluster locks over to its commit.
-    pub(super) fn end_cluster_locks(&mut self) -> Option<(Ending, Finished)> {
-        let locks = self.cluster_locks.take()?;
-        let (confirmations, finished) = oneshot::channel();
-        Some((Ending { locks, confirmations }, finished))
-    }
-
-    /// Waits until a majority has confirmed the holds of a committed turn, if it had any.
-    pub(super) async fn wait_for_majority(&mut self, finished: Option<Finished>) -> Result<(), RunError> {
-        let Some(finished) = finished else { return Ok(()) };
-        let confirmations = finished.await.map_err(|_| self.stopped("the commit was not reported"))?;
-        if confirmations.is_empty() {
-            return Ok(());
-        }
-        let span = Span::child("majority");
-        let confirmed = futures_util::future::try_join_all(confirmations).await;
-        span.end(&confirmed);
-        confirmed.map(drop).map_err(|why| {
-            self.grant.lock_metrics().unconfirmed.add(1);
-            RunError::LockUnconfirmed(why)
-        })
-    }
-
-    /// Rolls the turn back if one of its holds is gone. Its batch would overwrite what later holders have written.
-    pub(super) async fn check_holds(&mut self, checks: Vec<Confirmation>) -> Result<(), RunError> {
-        let Err(why) = futures_util::future::try_join_all(checks).await else { return Ok(()) };
-        self.rollback();
-        self.lost = Some(Lost::Released);
-        Err(RunError::LockReleased(why))
-    }
-
-    /// Rolls back a turn that ends with a failure. The failure can depend on what the turn read under a cluster lock, so it
-    /// waits for the confirmation like any other output.
-    pub(crate) async fn fail_turn(&mut self) -> Result<(), RunError> {
-        self.rollback();
-        if self.holds_cluster_lock() { Box::pin(self.commit()).await } else { Ok(()) }
     }
 }
 

@@ -1,7 +1,7 @@
 //! How a turn's batch gets to the committer.
 
 use super::accounting::SMALL_BATCH;
-use super::cluster_locks::Ending;
+use super::confirmation::Ending;
 use super::jobs::TurnJobs;
 use super::{Session, SessionError};
 use crate::bus::Pace;
@@ -14,6 +14,7 @@ use numax_replica::{CommitTicket, Draft, LocalBatch, Reader};
 use numax_traces::Span;
 use std::sync::Once;
 use std::time::Instant;
+use tokio::sync::oneshot;
 
 /// Bytes that a write counts at least while modules are slowed: a peer takes far longer for many small ones than for a large one.
 const PACED_WRITE: usize = 128;
@@ -47,7 +48,7 @@ impl Session {
         self.commit_holding(()).await
     }
 
-    /// The same; `held` is kept, like the turn's locks, until others see the batch. A client that hangs up ends this call and not the
+    /// The same; `held` is kept until the next turn under the same locks sees the batch. A client that hangs up ends this call and not the
     /// commit: whoever got a lock then would read what was there before.
     pub(crate) async fn commit_holding(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
         self.forbid_requests_under_lock()?;
@@ -58,8 +59,8 @@ impl Session {
         let (turn, sweep) = self.blobs.start_sweep();
         match self.holds_cluster_lock() {
             // Boxed, since every commit point holds this future and few turns lock.
-            true => Box::pin(self.commit_locked((held, turn))).await?,
-            false => self.commit_batch((held, turn), None).await?,
+            true => Box::pin(self.commit_locked(held, turn)).await?,
+            false => self.commit_batch(held, turn, None).await?,
         }
         self.gate.settle();
         if !self.outbox.is_empty() {
@@ -73,9 +74,11 @@ impl Session {
         Ok(())
     }
 
+    /// `kept` is kept, like the turn's local locks, until all turns see the batch. Under a cluster lock, that is later than for `held`.
     pub(super) async fn commit_batch(
         &mut self,
         held: impl Send + 'static,
+        kept: impl Send + 'static,
         ending: Option<Ending>,
     ) -> Result<(), RunError> {
         let locks = std::mem::take(&mut self.locks);
@@ -107,7 +110,7 @@ impl Session {
             return Ok(());
         }
         // Boxed, since every commit point holds this future and most have nothing to commit.
-        Box::pin(self.append(charged, (locks, held), ending)).await
+        Box::pin(self.append(charged, (held, (locks, kept)), ending)).await
     }
 
     /// Charges what its batch has beyond what the guest has passed in. Were that left to the commit, any number of turns could grow at once.
@@ -127,7 +130,7 @@ impl Session {
     async fn append(
         &mut self,
         charged: usize,
-        held: impl Send + 'static,
+        held: (impl Send + 'static, impl Send + 'static),
         ending: Option<Ending>,
     ) -> Result<(), RunError> {
         let mut span = Span::child("commit");
@@ -140,7 +143,7 @@ impl Session {
         &mut self,
         span: &mut Span,
         charged: usize,
-        held: impl Send + 'static,
+        (held, kept): (impl Send + 'static, impl Send + 'static),
         ending: Option<Ending>,
     ) -> Result<(), RunError> {
         let Some(open) = &mut self.open else { return Ok(()) };
@@ -155,9 +158,6 @@ impl Session {
             }
             false => open.draft.take(),
         };
-        if ending.as_ref().is_some_and(Ending::is_clustered) {
-            batch.sync_first();
-        }
         if ending.is_some() && batch.is_empty() {
             // Edits can cancel each other out, and the committer is not told of an empty batch.
             self.keep_outbox_memory();
@@ -172,32 +172,48 @@ impl Session {
         // Only now, or all commits of the module would wait for this one's turn on another thread.
         let room = self.room_to_commit(measures).await;
         let room = room.map_err(|error| self.stopped(&error.to_string()))?;
-        // This is the last wait before the commit, so that a release has the least time to arrive in between.
-        if let Some(checks) = ending.as_ref().map(Ending::checks) {
-            self.check_holds(checks).await?;
-        }
         self.keep_outbox_memory();
         let Some(open) = &mut self.open else { return Ok(()) };
         let increments = open.increments.submit();
-        let then = move |ticket: &CommitTicket| {
+        let mut visible = Some(move || {
             if let Some(increments) = increments {
                 increments.committed();
             }
+            drop(kept);
+        });
+        if let Some(visible) = visible.take_if(|_| ending.as_ref().and_then(Ending::session).is_some()) {
+            let (published, decision) = oneshot::channel();
+            self.decision = Some(decision);
+            batch.on_published(move || {
+                visible();
+                // Only a job waits for this.
+                let _ = published.send(());
+            });
+        }
+        let then = move |ticket: &CommitTicket| {
             room(ticket);
-            finish(ending, ticket.dot);
+            finish(ending, ticket.proposed);
+            visible.into_iter().for_each(|visible| visible());
         };
         let committed = open.replica.commit_then(batch, holding(held, then)).await;
         match committed {
             Ok(ticket) => {
-                self.gate.reach(ticket.position);
-                if let Some(batch) = ticket.dot {
-                    self.gate.wrote(batch);
-                    self.trace_write(span, batch);
-                }
+                self.note_commit(span, &ticket);
                 self.grant.committed();
                 Ok(())
             }
             Err(e) => Err(self.stopped(&e.to_string())),
+        }
+    }
+
+    /// Makes the output wait for a batch. That of a proposal counts only once it is confirmed.
+    fn note_commit(&self, span: &mut Span, ticket: &CommitTicket) {
+        self.gate.reach(ticket.position);
+        if let Some(batch) = ticket.dot.filter(|_| ticket.proposed.is_none()) {
+            self.gate.wrote(batch);
+        }
+        if let Some(batch) = ticket.proposed.or(ticket.dot) {
+            self.trace_write(span, batch);
         }
     }
 
@@ -313,28 +329,22 @@ impl Session {
             }
         };
         let (ending, finished) = self.end_cluster_locks().unzip();
-        if let Some(checks) = ending.as_ref().map(Ending::checks) {
-            self.check_holds(checks).await?;
-        }
         self.settle();
         self.grant.owe(Op::bound(key.as_bytes().len(), 0, 1, 0));
         let Some(open) = &mut self.open else { return Ok(Ok(false)) };
         // Rows that were loaded for the turn are out of date after this.
         open.draft.rollback();
         let row = (kind, key, field);
-        let syncs_first = ending.as_ref().is_some_and(Ending::is_clustered);
+        let session = ending.as_ref().and_then(Ending::session);
         let then = holding(held, move |ticket: &CommitTicket| {
             room(ticket);
-            finish(ending, ticket.dot);
+            finish(ending, ticket.proposed);
         });
-        let compared =
-            open.replica.compare_and_set(row, expected, value, self.writer, syncs_first, then).await;
+        let compared = open.replica.compare_and_set(row, expected, value, self.writer, session, then).await;
         let compared = compared.inspect_err(|_| span.fail("failed"));
         let (written, ticket) = compared.map_err(|e| self.stopped(&e.to_string()))?;
-        self.gate.reach(ticket.position);
-        if let Some(batch) = ticket.dot {
-            self.gate.wrote(batch);
-            self.trace_write(&mut span, batch);
+        self.note_commit(&mut span, &ticket);
+        if ticket.dot.is_some() {
             self.grant.committed();
         }
         self.wait_for_majority(finished).await?;
@@ -350,9 +360,9 @@ impl Session {
     }
 }
 
-fn finish(ending: Option<Ending>, batch: Option<Dot>) {
+fn finish(ending: Option<Ending>, proposed: Option<Dot>) {
     if let Some(ending) = ending {
-        ending.finish(batch);
+        ending.finish(proposed);
     }
 }
 

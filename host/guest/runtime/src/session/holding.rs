@@ -20,7 +20,7 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) const MAX_LOCKS: usize = 100;
 
 /// How long a request waits for a cluster lock before it gives its instance to the requests that queue for one. Without this,
-/// the waiters for a name whose holder is down would fill their module.
+/// the waiters for a takeover would fill their module.
 const PATIENCE: Duration = Duration::from_millis(500);
 
 /// How often it looks for such requests after that.
@@ -117,7 +117,7 @@ impl Session {
             Some(permit) => permit,
             None => self.waiter(lock, name).wait(grant.locks().lock(lock)).await?,
         };
-        self.locks.insert(lock, permit);
+        self.locks.insert(lock, Arc::new(permit));
         self.memory.holds_lock = true;
         Ok(())
     }

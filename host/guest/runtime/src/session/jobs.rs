@@ -15,8 +15,6 @@ use std::collections::BTreeMap;
 pub(super) struct TurnJobs {
     /// How many it has enqueued. The node's count does not include them yet.
     enqueued: u64,
-    /// Those that it enqueued without a cluster lock, if the module may still take one.
-    unlocked: Vec<JobName>,
     /// The ids of the rows of those that it enqueued with a key, by their public ids. A search finds only committed jobs.
     keyed: BTreeMap<JobId, JobId>,
     /// Set once the end of a job has joined the turn.
@@ -61,7 +59,6 @@ impl Session {
             token: self.grant.random() as u64,
             trace: numax_traces::current_span()
                 .map(|span| Trace { trace_id: span.trace.0, span_id: span.id }),
-            needs_majority: self.holds_cluster_lock(),
             name,
             key,
             payload,
@@ -84,9 +81,6 @@ impl Session {
             self.jobs.keyed.insert(id, job.name.id);
         }
         self.jobs.enqueued += 1;
-        if !job.needs_majority && self.grant.policy().allows(Capability::Locks, "") {
-            self.jobs.unlocked.push(job.name);
-        }
         Ok(Some(id))
     }
 
@@ -155,15 +149,6 @@ impl Session {
     fn own_queue(&self, queue: &str, cost: Cost) -> Result<QueueName, SessionError> {
         self.authorise(Capability::Queue, queue, cost)?;
         Ok(QueueName::new(self.grant.name(), queue))
-    }
-
-    /// Makes the jobs that the turn enqueued before its cluster lock wait for that lock's majority too.
-    pub(super) async fn lock_enqueued_jobs(&mut self) -> Result<(), SessionError> {
-        while let Some(name) = self.jobs.unlocked.last().cloned() {
-            self.step(|draft| numax_jobs::require_majority(draft, &name)).await?;
-            self.jobs.unlocked.pop();
-        }
-        Ok(())
     }
 
     /// Adds the end of the running job to the open turn. `end` gets the time in Unix milliseconds. The turn must be committed next.

@@ -10,6 +10,7 @@ pub(crate) mod blobs;
 pub(crate) mod claims;
 mod cluster_locks;
 mod commit;
+mod confirmation;
 mod holding;
 mod jobs;
 pub(crate) mod live;
@@ -49,7 +50,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 /// Bytes of rows that a turn keeps of those that were loaded for it, between two calls.
 const KEPT_PAGES: usize = 256 << 10;
@@ -65,8 +66,6 @@ enum Lost {
     NoMemory,
     #[error("a commit point would have released a lock; the turn is rolled back")]
     Lock,
-    #[error("a cluster lock was released by force; the turn is rolled back")]
-    Released,
 }
 
 /// A fresh writer id for each session of this process: it is how an instance's own changes are told from others'.
@@ -97,7 +96,9 @@ pub struct Session {
     /// Those of its locks that hold in the whole cluster. Declared first, so that they are given up first.
     cluster_locks: Option<Box<cluster_locks::ClusterLocks>>,
     /// What the turn has locked.
-    locks: BTreeMap<Exclusive, Option<OwnedSemaphorePermit>>,
+    locks: BTreeMap<Exclusive, Arc<Option<OwnedSemaphorePermit>>>,
+    /// Gets a message when its last proposal is published, and closes if that is void.
+    decision: Option<oneshot::Receiver<()>>,
     locked_section: Option<locked_section::LockedSection>,
     /// There while `lifecycle.init` runs.
     registrations: Option<Registrations>,
@@ -159,6 +160,7 @@ impl Session {
             jobs: jobs::TurnJobs::default(),
             cluster_locks: None,
             locks: BTreeMap::new(),
+            decision: None,
             locked_section: None,
             registrations: None,
             live: live::PlanSlot::default(),
@@ -457,7 +459,9 @@ impl Session {
         self.wait_for_memory().await?;
         let stored = self.open.as_ref().map_or(0, |open| open.draft.stored() as u64);
         let full = self.grant.storage().is_some_and(|storage| !storage.has_allowance(stored));
+        let session = self.lock_session();
         let open = self.open().await?;
+        open.draft.set_session(session);
         open.draft.set_full(full);
         Ok(open.reader.mark())
     }

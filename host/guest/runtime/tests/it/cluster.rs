@@ -1,10 +1,11 @@
 //! The other side of cluster locks for the test node. It records every share, and a test decides when a wait ends.
 
 use crate::node::soon;
-use numax_crdt::{Dot, Key, NodeId};
-use numax_runtime::{ClusterHold, Confirmation};
+use numax_crdt::{Dot, NodeId, Origin};
+use numax_replica::{Draft, Replica};
+use numax_runtime::{ClusterHold, Confirmation, LockRefusal, LockRequest, Unconfirmed};
 use std::sync::Arc;
-use std::time::Instant;
+use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 /// What the cluster does, and what it has been asked.
@@ -14,14 +15,19 @@ pub struct State {
     pub events: Vec<String>,
     /// The keys that were asked for.
     pub keys: Vec<String>,
-    pub last_batch: Option<Dot>,
+    /// The names that turns hold.
+    held: Vec<String>,
+    session: u64,
     /// A name that another node holds.
     pub elsewhere: Option<&'static str>,
     /// A name that is refused at once.
     pub refused: Option<&'static str>,
-    /// A name that an operator has released.
-    pub released: Option<&'static str>,
+    /// A name whose holder is down.
+    pub down: Option<&'static str>,
+    /// Turns that end are void, as after a takeover.
+    pub is_taken_over: bool,
     pub delays_confirmations: bool,
+    /// Turns get no confirmation, and are published all the same.
     pub fails_confirmations: bool,
     /// How far the clock of the only peer is ahead.
     pub peer_clock_offset_ms: i64,
@@ -60,21 +66,46 @@ impl Cluster {
         self.set(|state| state.events.push(format!("{event} {name}")));
     }
 
-    pub async fn lock(&self, key: Key, deadline: Instant) -> Result<Box<dyn ClusterHold>, String> {
+    pub async fn lock(
+        &self,
+        request: LockRequest,
+        replica: Replica,
+    ) -> Result<Box<dyn ClusterHold>, LockRefusal> {
+        let LockRequest { key, deadline, awaits_takeover } = request;
         let key = key.as_str().unwrap().to_owned();
         let name = key.splitn(4, '/').last().unwrap().to_owned();
         self.set(|state| state.keys.push(key));
         self.record("ask", &name);
         if self.get(|state| state.refused == Some(&name)) {
-            return Err("there is no majority; see `numax status`".to_owned());
+            return Err("there is no majority; see `numax status`".to_owned().into());
         }
+        if !awaits_takeover && self.get(|state| state.down == Some(&name)) {
+            return Err(LockRefusal::HolderDown);
+        }
+        let is_free = |state: &State| {
+            ![state.elsewhere, state.down].contains(&Some(&name)) && !state.held.contains(&name)
+        };
+        let take = |state: &mut State| {
+            let takes = is_free(state);
+            state.held.extend(takes.then(|| name.clone()));
+            takes
+        };
         let mut state = self.0.subscribe();
-        let free = state.wait_for(|state| state.elsewhere != Some(&name));
-        if tokio::time::timeout_at(deadline.into(), free).await.is_err() {
-            return Err("the node \"two\" holds the lock".to_owned());
+        while !self.0.send_if_modified(take) {
+            if tokio::time::timeout_at(deadline.into(), state.wait_for(is_free)).await.is_err() {
+                return Err("the node \"two\" holds the lock".to_owned().into());
+            }
         }
         self.record("share", &name);
-        Ok(Box::new(Share { cluster: self.clone(), name, end: "drop" }))
+        let session = Origin { node: replica.node(), start: self.get(|state| state.session) };
+        Ok(Box::new(Share {
+            cluster: self.clone(),
+            name,
+            end: "drop",
+            session,
+            replica,
+            runtime: Handle::current(),
+        }))
     }
 }
 
@@ -82,30 +113,45 @@ struct Share {
     cluster: Cluster,
     name: String,
     end: &'static str,
+    session: Origin,
+    replica: Replica,
+    runtime: Handle,
 }
 
 impl ClusterHold for Share {
-    fn check(&self) -> Confirmation {
-        let is_released = self.cluster.get(|state| state.released == Some(self.name.as_str()));
-        Box::pin(
-            async move { if is_released { Err("an operator released the lock".to_owned()) } else { Ok(()) } },
-        )
+    fn session(&self) -> Origin {
+        self.session
     }
 
-    fn finish(mut self: Box<Self>, batch: Option<Dot>) -> Confirmation {
-        self.end = if batch.is_some() { "finish+batch" } else { "finish" };
-        self.cluster.set(|state| state.last_batch = batch.or(state.last_batch));
-        let mut state = self.cluster.0.subscribe();
-        Box::pin(async move {
-            let fails =
-                state.wait_for(|state| !state.delays_confirmations).await.unwrap().fails_confirmations;
-            if fails { Err("the voters did not answer".to_owned()) } else { Ok(()) }
-        })
+    fn finish(mut self: Box<Self>, proposed: Option<Dot>) -> Confirmation {
+        self.end = if proposed.is_some() { "finish+batch" } else { "finish" };
+        let session = self.session;
+        let replica = self.replica.clone();
+        let cluster = self.cluster.clone();
+        let last = replica.reader().undecided(session).unwrap().map_or(0, |last| last.number);
+        let decided = self.runtime.spawn(async move {
+            drop(cluster.0.subscribe().wait_for(|state| !state.delays_confirmations).await);
+            if cluster.get(|state| state.is_taken_over) {
+                cluster.set(|state| state.session = session.start + 1);
+                let mut draft = Draft::new(replica.reader(), 0);
+                draft.load_inline(true);
+                draft.remove_proposals(session).unwrap();
+                replica.commit(draft.take()).await.unwrap();
+                return Err(Unconfirmed::Void("the locks were taken over".to_owned()));
+            }
+            replica.publish(Dot { origin: session, seq: last }).await.unwrap();
+            match cluster.get(|state| state.fails_confirmations) {
+                true => Err(Unconfirmed::Unknown("the voters did not answer".to_owned())),
+                false => Ok(2),
+            }
+        });
+        Box::pin(async { decided.await.unwrap() })
     }
 }
 
 impl Drop for Share {
     fn drop(&mut self) {
         self.cluster.record(self.end, &self.name);
+        self.cluster.set(|state| state.held.retain(|name| *name != self.name));
     }
 }

@@ -5,19 +5,20 @@ use crate::guests::Guest;
 use crate::held::{Held, Hold};
 use crate::{logs, wasi3};
 use bytes::Bytes;
-use numax_crdt::{Batch, Key, Kind, NodeId, Op, RowName, codec::Reader};
+use numax_crdt::{Batch, Key, Kind, NodeId, Op, Origin, RowName, codec::Reader};
 use numax_expiry::ClusterTime;
 use numax_os::files::Space;
 use numax_policy::Policy;
 use numax_replica::{Applied, Core, CoreConfig, Draft, Replica, ReplicaConfig, Request};
 use numax_runtime::{
-    Backend, Bus, ClusterHold, Engine, EngineConfig, Module, ModuleOptions, PeerState, PeerView,
+    Backend, Bus, ClusterHold, Engine, EngineConfig, LockRefusal, LockRequest, Module, ModuleOptions,
+    PeerState, PeerView,
 };
 use numax_store::{Disk, Faults, MemDisk, MemGenerations};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::sync::broadcast::Receiver;
 
 pub use numax_fixture::key;
@@ -104,7 +105,7 @@ pub struct Node {
     cluster: Option<Cluster>,
     feed: Receiver<Arc<Applied>>,
     /// What counters had reached, to show increments and not totals.
-    totals: BTreeMap<(Key, bool), u64>,
+    totals: BTreeMap<(Origin, Key, bool), u64>,
     fences: u64,
 }
 
@@ -130,9 +131,9 @@ impl Backend for TestBackend {
         crate::sole_voter::claim(&self.0, key, owner, ttl_ms).await
     }
 
-    async fn lock(&self, key: Key, deadline: Instant) -> Result<Option<Box<dyn ClusterHold>>, String> {
+    async fn lock(&self, request: LockRequest) -> Result<Option<Box<dyn ClusterHold>>, LockRefusal> {
         let Some(cluster) = &self.4 else { return Ok(None) };
-        cluster.lock(key, deadline).await.map(Some)
+        cluster.lock(request, self.0.clone()).await.map(Some)
     }
 
     async fn cluster_time(&self) -> Result<ClusterTime, String> {
@@ -289,10 +290,14 @@ impl Node {
         soon("a batch", self.feed.recv()).await.unwrap()
     }
 
-    /// The next batch, one string an operation.
+    /// The next batch, one string an operation. It skips those that store and remove proposals.
     pub async fn next_batch(&mut self) -> Vec<String> {
-        let applied = self.applied().await;
-        self.show(&applied.bytes)
+        loop {
+            let applied = self.applied().await;
+            if !applied.changes.iter().any(|change| change.key.as_bytes().starts_with(b"__nx/proposals/")) {
+                return self.show(&applied.bytes);
+            }
+        }
     }
 
     /// Waits for so many batches, and makes sure that there are no more.
@@ -322,15 +327,15 @@ impl Node {
 
     fn show(&mut self, bytes: &Bytes) -> Vec<String> {
         let batch = Batch::decode(bytes.clone()).unwrap();
-        batch.ops.iter().map(|op| self.show_op(op)).collect()
+        batch.ops.iter().map(|op| self.show_op(batch.origin, op)).collect()
     }
 
-    fn show_op(&mut self, op: &Op) -> String {
+    fn show_op(&mut self, origin: Origin, op: &Op) -> String {
         let value = op.put.as_ref().map(|put| &put.value);
         let mut totals = Reader::new(value.cloned().unwrap_or_default());
         let mut gained = |up: bool| {
             let total = totals.varint("total").unwrap_or(0);
-            total - self.totals.insert((op.key.clone(), up), total).unwrap_or(0)
+            total - self.totals.insert((origin, op.key.clone(), up), total).unwrap_or(0)
         };
         let key = text(op.key.as_bytes());
         let name = if let RowName::Named(name) = &op.row { text(name) } else { String::new() };

@@ -36,14 +36,11 @@ pub(crate) async fn release(
     let runtime = tokio::runtime::Handle::current();
     let locks = describe(&holds);
     let release = move |_: &Replica| {
-        holds
-            .iter()
-            .try_for_each(|hold| runtime.block_on(releasing.release_lock(hold)).map(drop))
-            .map_err(unavailable)
+        holds.iter().try_for_each(|hold| runtime.block_on(releasing.release_lock(hold))).map_err(unavailable)
     };
     crate::api::copies::write(node, replica, true, release).await?;
     // A turn that waited may have the name by now, which is what the release was for.
-    let is_stuck = |lock: &&HeldLock| matches!(lock.state, HolderState::Down | HolderState::Recovering);
+    let is_stuck = |lock: &&HeldLock| lock.state == HolderState::Abandoned;
     let remaining = node.locks().await.map_err(unavailable)?;
     match remaining.iter().filter(|lock| is_named(lock)).find(is_stuck) {
         Some(other) => Err(Problem::conflict(printable(&format!(

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use numax_blobs::{Leftover, find_leftovers};
+use numax_crdt::NodeId;
 use numax_peer_reports::{Inspector, nodes_known_to};
-use numax_replica::Replica;
+use numax_replica::{Draft, Replica};
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
 
@@ -98,7 +99,7 @@ pub(crate) async fn remove_leftovers(
     found.retain(|Leftover { origin, .. }| {
         origin.node == replica.node() || inspector.is_some_and(|inspector| inspector.is_retired(origin.node))
     });
-    let (local, others): (Vec<_>, Vec<_>) = found.into_iter().partition(|it| it.is_local(replica));
+    let (local, mut others): (Vec<_>, Vec<_>) = found.into_iter().partition(|it| it.is_local(replica));
     let removed = remove_all(replica, &local).await?;
     if others.is_empty() {
         return Ok(removed);
@@ -114,7 +115,20 @@ pub(crate) async fn remove_leftovers(
         }
         None => {}
     }
+    let undecided = nodes_with_undecided_turns(replica).await?;
+    others.retain(|leftover| !undecided.contains(&leftover.origin.node));
     Ok(removed + remove_all(replica, &others).await?)
+}
+
+/// The nodes with a proposal that a takeover may still publish, and that can then name one of their uploads. The proposals of this
+/// process keep their uploads themselves.
+async fn nodes_with_undecided_turns(replica: &Replica) -> Result<Vec<NodeId>, String> {
+    let mut draft = Draft::new(replica.reader(), 0);
+    draft.load_inline(true);
+    let sessions = numax_tasks::spawn_blocking(move || draft.proposing_sessions()).await;
+    let sessions = sessions.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+    let others = sessions.into_iter().filter(|session| Some(*session) != replica.session());
+    Ok(others.map(|session| session.node).collect())
 }
 
 async fn had_peers(datastore: &Datastore, replica: &Replica) -> bool {

@@ -36,9 +36,9 @@ pub(crate) fn facts(lock: &HeldLock) -> LockFacts {
         since_ms: lock.since_ms,
         state: match lock.state {
             _ if !lock.is_held => LockState::Attempt,
-            HolderState::Running | HolderState::Releasing => LockState::Held,
-            HolderState::Recovering => LockState::Recovering,
-            HolderState::Down => LockState::HolderDown,
+            HolderState::Running => LockState::Held,
+            HolderState::TakingOver => LockState::Recovering,
+            HolderState::Down | HolderState::Abandoned => LockState::HolderDown,
         },
     }
 }
@@ -52,7 +52,7 @@ pub(crate) fn describe(locks: &[HeldLock]) -> Vec<LockFacts> {
 
 /// One problem for each node and state.
 pub(crate) fn troubles(status: &LockStatus, now_ms: u64) -> Vec<Trouble> {
-    stuck_holds(&describe(&status.locks), &status.recovery_waits_for, now_ms)
+    stuck_holds(&describe(&status.locks), &[], now_ms)
 }
 
 fn stuck_holds(holds: &[LockFacts], missing: &[String], now_ms: u64) -> Vec<Trouble> {

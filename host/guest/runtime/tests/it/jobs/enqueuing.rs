@@ -159,13 +159,16 @@ async fn only_a_job_with_a_key_gets_its_home_from_the_cluster() {
 }
 
 #[tokio::test]
-async fn the_jobs_of_a_locked_turn_wait_for_the_majority_whether_they_precede_the_lock_or_not() {
-    let (node, _cluster) = Node::clustered();
+async fn the_jobs_of_a_locked_turn_exist_only_once_it_is_confirmed() {
+    let (node, cluster) = Node::clustered();
     let (server, _) = app(&node, "jobs-majority", "").await;
-    let steps = "enqueue=mail,,0,earlier;commit;enqueue=mail,,0,before;enqueue=mail,k,0,keyed;lock=a;\
-                 enqueue=mail,,0,under;commit;enqueue=mail,,0,later";
-    request(&server, steps).await;
-    let jobs = stored(&node).into_iter().map(|(_, it)| (it.job.payload, it.job.needs_majority));
-    let expected = [("earlier", false), ("before", true), ("keyed", true), ("under", true), ("later", false)];
-    assert_eq!(BTreeMap::from_iter(jobs), expected.map(|(payload, waits)| (payload.into(), waits)).into());
+    cluster.set(|state| state.delays_confirmations = true);
+    let steps = "enqueue=mail,,0,earlier;commit;enqueue=mail,k,0,before;lock=a;enqueue=mail,,0,under";
+    let confirm = async {
+        cluster.seen("finish+batch a", 1).await;
+        assert_eq!(stored(&node).len(), 1);
+        cluster.set(|state| state.delays_confirmations = false);
+    };
+    tokio::join!(request(&server, steps), confirm);
+    assert_eq!(stored(&node).len(), 3);
 }

@@ -69,7 +69,6 @@ async fn store(node: &Node, module: &Module, queue: &str, steps: &str) -> Attemp
         home: node.replica.node(),
         token: 1,
         trace: None,
-        needs_majority: false,
     };
     node.write(|draft| assert!(numax_jobs::enqueue(draft, &job, now_ms).unwrap())).await;
     attempt(node, &job.name)

@@ -15,10 +15,13 @@ async fn responses_wait_for_the_confirmation_while_later_turns_run() {
     let others = ["/200?lock=a;count=n", "/409?lock=a;count=n;rollback", "/500?lock=a;count=n"];
     let others = others.map(|target| start(&server, target));
     cluster.seen("finish a", 3).await;
-    assert_eq!(run(&server, "count=n").await, "1");
+    assert_eq!(run(&server, "count=n").await, "0");
+    let local = start(&server, "/200?print=waits;here=a;count=n");
+    logged("locks-gate", "waits").await;
     assert!(!writer.is_finished() && !others.iter().any(|it| it.is_finished()));
     cluster.set(|state| state.delays_confirmations = false);
     assert_eq!(finish(writer).await.status(), 200);
+    assert_eq!(finish(local).await.text(), "1");
     for (request, status) in others.into_iter().zip([200, 409, 500]) {
         let answer = finish(request).await;
         assert_eq!((answer.status(), answer.text().as_str()), (status, "1"));
@@ -54,23 +57,6 @@ async fn without_a_confirmation_the_client_gets_504_or_no_body() {
 }
 
 #[tokio::test]
-async fn peers_get_a_locked_turns_batch_only_after_it_is_synced() {
-    let (node, _, syncs) = Node::held(|_| {});
-    let (node, cluster) = node.in_cluster();
-    let server = server(&node, "locks-sync").await;
-    run(&server, "incr=n").await;
-    syncs.set(true);
-    let request = start(&server, "/200?lock=a;incr=n");
-    cluster.seen("finish+batch a", 1).await;
-    let batch = cluster.get(|state| state.last_batch.unwrap());
-    let seen_here = node.counter("n");
-    let is_offered = node.replica.vector().covers(batch);
-    syncs.set(false);
-    assert_eq!((seen_here, is_offered), (2, false));
-    assert_eq!(finish(request).await.status(), 200);
-}
-
-#[tokio::test]
 async fn messages_leave_only_after_the_confirmation() {
     let (node, cluster) = Node::clustered();
     let server = server(&node, "locks-messages").await;
@@ -83,24 +69,23 @@ async fn messages_leave_only_after_the_confirmation() {
 }
 
 #[tokio::test]
-async fn a_turn_whose_lock_was_released_by_force_is_rolled_back() {
+async fn a_turn_whose_locks_were_taken_over_has_no_effect() {
     let (node, cluster) = Node::clustered();
     let server = server(&node, "locks-released").await;
     let mut sent = node.bus.outgoing();
-    cluster.set(|state| state.released = Some("b"));
+    cluster.set(|state| state.is_taken_over = true);
     for end in ["", ";commit;incr=n", ";rollback;incr=n;claim=c"] {
         let target = format!("/200?lock=a,b;incr=n;publish=lost{end}");
         assert_eq!(get(server.addr(), &target).await.status(), 503, "{target}");
-        assert!(!cluster.take().iter().any(|event| event.starts_with("finish")), "{target}");
     }
-    logged("locks-released", "rolled back: an operator released the lock").await;
-    cluster.set(|state| state.released = None);
+    logged("locks-released", "rolled back: the locks were taken over").await;
+    cluster.set(|state| state.is_taken_over = false);
     assert_eq!(run(&server, "lock=a,b;incr=n;count=n;publish=kept").await, "1");
     assert_eq!(soon("a message", sent.recv()).await.unwrap().topic, "kept");
 }
 
 crate::wasi3::with_wasi_03! {
-    a_turn_whose_lock_was_released_by_force_is_rolled_back
+    a_turn_whose_locks_were_taken_over_has_no_effect
     responses_wait_for_the_confirmation_while_later_turns_run
     without_a_confirmation_the_client_gets_504_or_no_body
 }

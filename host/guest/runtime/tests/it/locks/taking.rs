@@ -53,6 +53,24 @@ async fn lock_here_waits_for_the_same_name_of_the_same_module() {
 }
 
 #[tokio::test]
+async fn a_turn_keeps_no_name_while_it_waits_for_a_takeover() {
+    let (node, cluster) = Node::clustered();
+    let server = server(&node, "locks-takeover").await;
+    cluster.set(|state| state.down = Some("b"));
+    let both = start(&server, "/200?lock=a,b;next=n");
+    cluster.seen("ask b", 2).await;
+    assert_eq!(run(&server, "lock=a;next=n").await, "1");
+    // A later call cannot give up what the turn relies on, so it does not wait.
+    let refused = get(server.addr(), "/200?lock=a;lock=b").await.text();
+    assert!(refused.contains("cannot wait for the takeover"), "{refused}");
+    let retry = start(&server, "/200?once=k;lock=b");
+    cluster.seen("ask b", 5).await;
+    cluster.set(|state| state.down = None);
+    assert_eq!(finish(both).await.text(), "2");
+    assert_eq!(finish(retry).await.status(), 200);
+}
+
+#[tokio::test]
 async fn bad_names_take_no_lock() {
     let (node, cluster) = Node::clustered();
     let server = server(&node, "locks-invalid").await;

@@ -1,0 +1,160 @@
+//! Proposed batches: who sees them, and who can publish them.
+
+use bytes::Bytes;
+use numax_crdt::{Dot, Kind, NodeId, Origin, Range};
+use numax_replica::{BrokenSession, CommitError, Draft, DraftError, Durability, Request, Response};
+use numax_store::{FaultPlan, Faults, Survives};
+
+use crate::common::{Node, bytes, config, exchange, key};
+
+const SESSION: Origin = Origin { node: NodeId([1; 32]), start: 99 };
+
+fn in_session(node: &Node) -> Draft {
+    let mut draft = node.draft();
+    draft.set_session(Some(SESSION));
+    draft
+}
+
+fn try_propose(node: &mut Node, write: impl FnOnce(&mut Draft)) -> Result<u64, CommitError> {
+    let (ticket, _) = node.try_commit(|draft| {
+        draft.set_session(Some(SESSION));
+        write(draft);
+    })?;
+    Ok(ticket.proposed.unwrap().seq)
+}
+
+fn increment(node: &mut Node) -> u64 {
+    try_propose(node, |draft| draft.counter_increment(&key("n"), 1).unwrap()).unwrap()
+}
+
+fn publish(node: &mut Node, seq: u64) -> u64 {
+    match node.one(Request::Publish(Dot { origin: SESSION, seq })).unwrap() {
+        Response::Published(last) => last,
+        other => panic!("{other:?}"),
+    }
+}
+
+fn remove_proposals(node: &mut Node) {
+    node.commit(|draft| assert!(draft.remove_proposals(SESSION).unwrap()));
+}
+
+#[test]
+fn only_its_session_sees_a_proposal_until_it_is_published() {
+    let mut node = Node::new(1);
+    assert_eq!([increment(&mut node), increment(&mut node)], [1, 2]);
+    node.commit(|draft| draft.counter_increment(&key("n"), 10).unwrap());
+    assert_eq!(node.counter("n"), 10);
+    assert_eq!(in_session(&node).counter_value(&key("n")).unwrap(), 12);
+    assert_eq!(publish(&mut node, 1), 1);
+    assert_eq!(node.counter("n"), 11);
+    assert_eq!(in_session(&node).counter_value(&key("n")).unwrap(), 12);
+    assert_eq!(publish(&mut node, 2), 2);
+    assert_eq!(node.counter("n"), 12);
+    assert!(!node.core.has_undecided() && node.draft().proposing_sessions().unwrap().is_empty());
+}
+
+#[test]
+fn a_session_lists_and_removes_what_it_has_proposed() {
+    let mut node = Node::new(1);
+    node.commit(|draft| draft.map_set(&key("m"), b"old", bytes("1")).unwrap());
+    try_propose(&mut node, |draft| {
+        draft.map_set(&key("m"), b"new", bytes("2")).unwrap();
+        draft.map_set(&key("other"), b"x", bytes("3")).unwrap();
+    })
+    .unwrap();
+    let keys = in_session(&node).keys(Kind::Map, &Range::default(), 10).unwrap().items;
+    assert_eq!(keys, [bytes("m"), bytes("other")]);
+    try_propose(&mut node, |draft| draft.map_remove(&key("m"), b"new").unwrap()).unwrap();
+    let entries = |mut draft: Draft| draft.map_entries(&key("m"), &Range::default(), 10).unwrap().items;
+    assert_eq!(entries(in_session(&node)), [(bytes("old"), bytes("1"))]);
+    publish(&mut node, 2);
+    assert_eq!(entries(node.draft()), [(bytes("old"), bytes("1"))]);
+}
+
+#[test]
+fn any_nodes_can_publish_a_prefix_at_once_and_the_rest_is_void() {
+    let [mut holder, mut b, mut c] = [1, 2, 3].map(Node::new);
+    (0..3).for_each(|_| _ = increment(&mut holder));
+    for taker in [&mut b, &mut c] {
+        taker.pull(&mut holder).unwrap();
+        assert_eq!(taker.draft().last_proposal(SESSION).unwrap(), 3);
+        assert_eq!(publish(taker, 2), 2);
+        remove_proposals(taker);
+    }
+    exchange(&mut [&mut holder, &mut b, &mut c]);
+    assert_eq!(holder.counter("n"), 2);
+    assert!(!holder.core.has_undecided());
+    let late = try_propose(&mut holder, |draft| draft.counter_increment(&key("n"), 1).unwrap());
+    assert!(late.unwrap_err().to_string().contains("taken over"));
+}
+
+#[test]
+fn the_largest_turn_is_carried_in_parts() {
+    let [mut holder, mut taker] = [1, 2].map(Node::new);
+    let value = Bytes::from(vec![7; 1_040_000]);
+    let names = ["a", "b", "c", "d"];
+    let write = |draft: &mut Draft| {
+        names.iter().for_each(|name| draft.register_set(&key(name), value.clone()).unwrap());
+    };
+    try_propose(&mut holder, write).unwrap();
+    taker.pull(&mut holder).unwrap();
+    publish(&mut taker, 1);
+    exchange(&mut [&mut holder, &mut taker]);
+    assert!(names.iter().all(|name| holder.register(name) == Some(value.clone())));
+}
+
+#[test]
+fn local_writes_wait_for_the_decision_across_a_crash() {
+    let [mut holder, mut taker] = [1, 2].map(Node::new);
+    for name in ["kept", "void"] {
+        try_propose(&mut holder, |draft| draft.kv_set(name.as_bytes(), bytes("1")).unwrap()).unwrap();
+    }
+    assert!(in_session(&holder).kv_exists(b"void").unwrap());
+    taker.pull(&mut holder).unwrap();
+    let mut holder = holder.crash(Survives::SyncedOnly).unwrap();
+    assert!(!holder.draft().kv_exists(b"kept").unwrap());
+    publish(&mut taker, 1);
+    remove_proposals(&mut taker);
+    holder.pull(&mut taker).unwrap();
+    let holder = holder.crash(Survives::SyncedOnly).unwrap();
+    assert!(holder.draft().kv_exists(b"kept").unwrap() && !holder.draft().kv_exists(b"void").unwrap());
+    assert!(!holder.core.has_undecided());
+}
+
+#[test]
+fn a_proposal_keeps_its_documents_and_its_session_waits_to_read_them() {
+    let mut node = Node::new(1);
+    try_propose(&mut node, |draft| draft.text_insert(&key("t"), 0, "ab").unwrap()).unwrap();
+    assert_eq!(node.draft().text_read(&key("t")).unwrap(), "");
+    assert!(matches!(node.draft().text_insert(&key("t"), 0, "x"), Err(DraftError::Busy(_))));
+    assert!(matches!(in_session(&node).text_read(&key("t")), Err(DraftError::Busy(_))));
+    assert!(matches!(in_session(&node).keys(Kind::Doc, &Range::default(), 10), Err(DraftError::Busy(_))));
+    publish(&mut node, 1);
+    node.commit(|draft| draft.text_insert(&key("t"), 2, "c").unwrap());
+    assert_eq!(in_session(&node).text_read(&key("t")).unwrap(), "abc");
+}
+
+#[test]
+fn a_session_still_reads_its_proposals_after_a_state_transfer() {
+    let [mut holder, mut peer] = [1, 2].map(Node::new);
+    peer.commit(|draft| draft.counter_increment(&key("n"), 10).unwrap());
+    increment(&mut holder);
+    holder.take_state(&mut peer, 1 << 16);
+    assert_eq!(in_session(&holder).counter_value(&key("n")).unwrap(), 11);
+    increment(&mut holder);
+    publish(&mut holder, 2);
+    assert_eq!(holder.counter("n"), 12);
+}
+
+#[test]
+fn a_failed_append_breaks_the_session() {
+    let faults = Faults::default();
+    let mut node = Node::on(config(1, Durability::Fsync), faults.clone()).unwrap();
+    increment(&mut node);
+    let mut draft = in_session(&node);
+    draft.counter_increment(&key("n"), 1).unwrap();
+    faults.set_plan(FaultPlan { space_left: Some(50), ..FaultPlan::default() });
+    assert!(node.one(Request::Commit(draft.take())).is_err());
+    assert_eq!(node.core.reader().undecided(SESSION), Err(BrokenSession));
+    assert!(in_session(&node).counter_value(&key("n")).is_err());
+}
