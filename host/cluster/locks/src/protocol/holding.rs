@@ -1,4 +1,6 @@
 //! A name that this node holds: it grants the lock to one turn after another, and releases it when their proposals are published.
+//!
+//! The next turn starts when the previous one has made its proposal, and does not wait for the decision.
 
 use numax_crdt::Key;
 
@@ -13,7 +15,7 @@ use crate::store::Edit;
 /// time lowers the rate of turns, because each hand-over costs a claim. A longer one makes the other nodes wait.
 const HOLD_FACTOR: u64 = 10;
 const MIN_HOLD_MS: u64 = 50;
-const MAX_HOLD_MS: u64 = 50;
+const MAX_HOLD_MS: u64 = 500;
 
 /// How often a holder tells the other nodes that a long turn is still running.
 const BUSY_INTERVAL_MS: u64 = 4_000;
@@ -63,7 +65,6 @@ impl Locks {
         let session = hold.owner.session;
         let Some(published) = self.own.get(session).map(|own| own.published) else { return };
         if hold.running.is_none()
-            && hold.wrote <= published
             && self.now < hold.closes_at
             && let Some(turn) = name.waiting.pop_front()
         {
