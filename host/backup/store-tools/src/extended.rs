@@ -5,7 +5,7 @@ use numax_blobs::Manifest;
 use numax_claims::rows as claims;
 use numax_crdt::names::time;
 use numax_crdt::{Key, Kind, Range, family::entries};
-use numax_expiry::{Entry, Row, Timed, Window};
+use numax_expiry::{Entry, Row, Timed, Timer, Window};
 use numax_replica::at_rest::StateView;
 use numax_text::escape::escape;
 use serde_json::{Map, Value as Json, json};
@@ -109,6 +109,7 @@ pub(crate) fn row_name(kind: Kind, name: &[u8], visible: &Bytes) -> Option<Strin
         Kind::EXPIRING => match Row::decode(name, visible)? {
             Row::Value(_) => "value".to_owned(),
             Row::Count(window, _) => window_name(window),
+            Row::Timer(timer) => format!("timer for {}", time(timer.deadline_ms)),
         },
         Kind::CLAIMS => match name.split_last()? {
             (b'a', id) => format!("attempt {}", hex::encode(id)),
@@ -132,6 +133,9 @@ pub fn readable(kind: Kind, name: &[u8], write: &Bytes) -> Bytes {
                 [&it.value[..], format!(" (expires {})", time(it.deadline_ms)).as_bytes()].concat()
             }
             Row::Count(_, count) => count.to_string().into_bytes(),
+            Row::Timer(Timer { duration_ms, start, .. }) => {
+                format!("{duration_ms} ms from uptime {} ms of run {:x}", start.ms, start.run).into_bytes()
+            }
         }),
         Kind::CLAIMS => {
             Some(match claims::entries(&[(Bytes::copy_from_slice(name), write.clone())]).first() {

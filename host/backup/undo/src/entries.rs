@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use numax_api_types::{UndoEntry, UndoOutcome};
 use numax_crdt::{Key, Kind, Position, family::lists};
-use numax_expiry::Row as ExpiringRow;
+use numax_expiry::{Row as ExpiringRow, Timer};
 use numax_store_tools::{extended::readable, import::NO_RESTORE};
 
 use crate::{
@@ -39,7 +39,7 @@ pub(crate) fn undo(
         {
             return windows::undo(past, writer, key, name, window);
         }
-        if before == after {
+        if before == after || kind == Kind::EXPIRING && Timer::target(&name).is_some() {
             return Ok(());
         }
         // The two rows of a list element are neighbours.
@@ -60,7 +60,7 @@ fn undo_entry(
 ) -> Result<(), UndoError> {
     let id = (kind == Kind::List).then(|| Position::parse(name.clone())).flatten();
     let names = [name.clone()].into_iter().chain(id.as_ref().map(lists::place_row));
-    let rows: Vec<Row> =
+    let mut rows: Vec<Row> =
         names.map(|name| Row::read(past, writer, kind, key, name)).collect::<Result<_, _>>()?;
     let Some(outcome) = outcome(&rows) else { return Ok(()) };
     let entry = UndoEntry {
@@ -73,6 +73,10 @@ fn undo_entry(
     };
     if outcome != UndoOutcome::Restored {
         return writer.report(entry);
+    }
+    // A value comes back with its timer, because its deadline can be wrong.
+    if kind == Kind::EXPIRING && rows.iter().any(|row| row.earlier().is_some()) {
+        rows.push(Row::read(past, writer, kind, key, Timer::name(&name).into())?);
     }
     let differing = rows.into_iter().filter(|row| row.value() != row.earlier());
     let writes = differing.map(|row| RowWrite { put: row.put(), name: row.name, seen: row.current });

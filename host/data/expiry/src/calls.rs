@@ -5,6 +5,7 @@ use numax_crdt::{Key, Kind, limits::MAX_VALUE};
 use numax_replica::{Draft, DraftError};
 
 use crate::row::{Entry, Timed, VALUE, Window};
+use crate::timer::{Timer, Uptime};
 
 const KIND: Kind = Kind::EXPIRING;
 
@@ -44,14 +45,34 @@ pub fn get(draft: &Draft, key: &Key, now_ms: u64) -> Result<Option<Timed>, Draft
 /// # Errors
 /// See [`get`].
 pub fn set(draft: &mut Draft, key: &Key, value: Bytes, ttl_ms: u64, now_ms: u64) -> Result<(), DraftError> {
-    let deadline_ms = now_ms.saturating_add(duration("ttl", ttl_ms)?);
-    put(draft, key, &Timed { deadline_ms, value })
+    set_with_timer(draft, key, value, ttl_ms, now_ms, None)
 }
 
-fn put(draft: &mut Draft, key: &Key, value: &Timed) -> Result<(), DraftError> {
+/// Like [`set`]. With an `uptime`, it also writes a [`Timer`], which ends the value even if `now_ms` is ahead.
+///
+/// # Errors
+/// See [`get`].
+pub fn set_with_timer(
+    draft: &mut Draft,
+    key: &Key,
+    value: Bytes,
+    ttl_ms: u64,
+    now_ms: u64,
+    uptime: Option<Uptime>,
+) -> Result<(), DraftError> {
+    let deadline_ms = now_ms.saturating_add(duration("ttl", ttl_ms)?);
+    let timer = uptime.map(|start| Timer { deadline_ms, duration_ms: ttl_ms, start });
+    put(draft, key, &Timed { deadline_ms, value }, timer)
+}
+
+fn put(draft: &mut Draft, key: &Key, value: &Timed, timer: Option<Timer>) -> Result<(), DraftError> {
     if value.value.len() > MAX_VALUE_BYTES {
         let size = value.value.len();
         return Err(DraftError::Invalid(format!("value too large: {size}, the limit is {MAX_VALUE_BYTES}")));
+    }
+    // The timer comes first, so that a call that fails has written no value.
+    if let Some(timer) = timer {
+        draft.named_put(KIND, key, &Timer::name(VALUE), timer.encode())?;
     }
     draft.named_put(KIND, key, VALUE, value.encode())
 }
@@ -84,6 +105,26 @@ pub fn increment(
     draft.named_add(KIND, key, &current_window(window_ms, now_ms)?.name(), by)
 }
 
+/// Writes a [`Timer`] for the current window, unless that has a count already. Call it before an increment.
+///
+/// # Errors
+/// See [`get`].
+pub fn start_window_timer(
+    draft: &mut Draft,
+    key: &Key,
+    window_ms: u64,
+    now_ms: u64,
+    start: Uptime,
+) -> Result<(), DraftError> {
+    let window = current_window(window_ms, now_ms)?;
+    let name = window.name();
+    if draft.named_sum(KIND, key, &name)? > 0 {
+        return Ok(());
+    }
+    let timer = Timer { deadline_ms: window.end_ms, duration_ms: window_ms, start };
+    draft.named_put(KIND, key, &Timer::name(&name), timer.encode())
+}
+
 /// The total of the current window.
 ///
 /// # Errors
@@ -112,7 +153,7 @@ pub fn replace(draft: &mut Draft, key: &Key, entry: &Entry, now_ms: u64) -> Resu
     for (window, total) in &entry.counters {
         draft.named_add(KIND, key, &window.name(), *total)?;
     }
-    entry.value.as_ref().map_or(Ok(()), |value| put(draft, key, value))
+    entry.value.as_ref().map_or(Ok(()), |value| put(draft, key, value, None))
 }
 
 fn open_windows(draft: &Draft, key: &Key, now_ms: u64) -> Result<Vec<Window>, DraftError> {

@@ -3,12 +3,13 @@
 //! The cleaner scans the keys once, and then follows the applied batches. It visits a key after each change and when its first row is
 //! due. It scans again only if it has missed batches, or if the keys did not all fit into its [`Schedule`].
 
-use numax_crdt::{Key, Kind, NodeId, Range};
+use numax_crdt::{Key, Kind, NodeId, Range, Write};
 use numax_replica::{Applied, Draft, DraftError, WriterId};
 
 use crate::clock::Trust;
-use crate::row;
+use crate::row::{self, Window};
 use crate::schedule::Schedule;
+use crate::timer::{Ages, Timer, Uptime};
 
 /// The writer id of the cleaner's drafts. Guest instances count from 1, and the operator has the greatest id.
 pub const WRITER: WriterId = WriterId::MAX - 1;
@@ -26,6 +27,9 @@ pub const WRITER_DELAY_MS: u64 = 1000;
 /// How long after its deadline any other node removes a row. It is far above the clock skew that goes unnoticed, and it lets the
 /// writer's node restart, so that one node usually does the work.
 pub const GRACE_MS: u64 = 10 * 60_000;
+
+/// How far the time must fall back against the monotonic clock before the cleaner schedules all keys again.
+const SETBACK_MS: i128 = 1000;
 
 /// The memory of the schedule: about 70,000 short keys.
 const SCHEDULE_BYTES: usize = 16 << 20;
@@ -54,6 +58,17 @@ impl Family {
     pub const EXPIRING: Self = Self { kind: Kind::EXPIRING, deadline: row::deadline };
 }
 
+/// The present moment, as the cleaner needs it.
+#[derive(Debug, Clone, Copy)]
+pub struct Now {
+    /// The cluster's time in Unix milliseconds.
+    pub ms: u64,
+    /// What the peers say about it. Timers do not depend on that.
+    pub trust: Trust,
+    /// This node's monotonic clock.
+    pub uptime: Uptime,
+}
+
 /// The progress of a scan.
 #[derive(Debug, Default)]
 struct Scan {
@@ -73,6 +88,11 @@ pub struct Cleaner {
     scan: Option<Scan>,
     /// When the last scan ended, and the pause that follows it.
     last_scan: Option<(u64, u64)>,
+    ages: Ages,
+    /// The trust in the last time that was noted.
+    trust: Trust,
+    /// The greatest difference between the time and the uptime since all keys were last scheduled.
+    lead_ms: i128,
 }
 
 impl Cleaner {
@@ -91,6 +111,9 @@ impl Cleaner {
             schedule: Schedule::new(bytes),
             scan: None,
             last_scan: None,
+            ages: Ages::default(),
+            trust: Trust::Disputed,
+            lead_ms: 0,
         }
     }
 
@@ -108,6 +131,18 @@ impl Cleaner {
                 self.schedule.set(change.kind, &change.key, 0);
             }
         }
+    }
+
+    /// Call it before [`has_work`](Self::has_work). Rows can be due earlier than scheduled if the time has gained trust, or was set back.
+    pub fn note_time(&mut self, now: Now) {
+        let lead_ms = i128::from(now.ms) - i128::from(now.uptime.ms);
+        let is_newly_trusted = now.trust != self.trust && now.trust != Trust::Disputed;
+        if is_newly_trusted || lead_ms + SETBACK_MS < self.lead_ms {
+            self.schedule.make_all_due();
+            self.lead_ms = lead_ms;
+        }
+        self.lead_ms = self.lead_ms.max(lead_ms);
+        self.trust = now.trust;
     }
 
     /// Call it after missing applied batches, and after a step or its commit has failed.
@@ -132,11 +167,8 @@ impl Cleaner {
     ///
     /// # Errors
     /// Rows cannot be read.
-    pub fn step(&mut self, draft: &mut Draft, now_ms: u64, trust: Trust) -> Result<usize, DraftError> {
-        if trust == Trust::Disputed {
-            return Ok(0);
-        }
-        if self.scan.is_none() && self.is_scan_due(now_ms) {
+    pub fn step(&mut self, draft: &mut Draft, now: Now) -> Result<usize, DraftError> {
+        if self.scan.is_none() && self.is_scan_due(now.ms) {
             (self.scan, self.schedule.incomplete_from) = (Some(Scan::default()), None);
         }
         let mut visited = 0;
@@ -144,32 +176,26 @@ impl Cleaner {
         let scheduled = if self.scan.is_some() { STEP_KEYS / 2 } else { STEP_KEYS };
         while visited < scheduled
             && !draft.is_nearly_full()
-            && let Some((kind, key)) = self.schedule.pop_due(now_ms)
+            && let Some((kind, key)) = self.schedule.pop_due(now.ms)
         {
             if let Some(family) = self.families.iter().find(|family| family.kind == kind).copied() {
-                self.visit(draft, family, &key, now_ms, trust)?;
+                self.visit(draft, family, &key, now)?;
             }
             visited += 1;
         }
         match self.scan.take() {
-            Some(scan) => Ok(visited + self.continue_scan(scan, draft, now_ms, trust)?),
+            Some(scan) => Ok(visited + self.continue_scan(scan, draft, now)?),
             None => Ok(visited),
         }
     }
 
-    fn continue_scan(
-        &mut self,
-        mut scan: Scan,
-        draft: &mut Draft,
-        now_ms: u64,
-        trust: Trust,
-    ) -> Result<usize, DraftError> {
+    fn continue_scan(&mut self, mut scan: Scan, draft: &mut Draft, now: Now) -> Result<usize, DraftError> {
         // Set at each step, so that a scan that fails is also followed by a pause.
-        self.last_scan = Some((now_ms, MIN_SCAN_PAUSE_MS.max(scan.kept / KEYS_PER_PAUSE_MS)));
+        self.last_scan = Some((now.ms, MIN_SCAN_PAUSE_MS.max(scan.kept / KEYS_PER_PAUSE_MS)));
         let Some(family) = self.families.get(scan.family).copied() else { return Ok(0) };
         let page = draft.keys_with_reserved(family.kind, &scan.rest, STEP_KEYS / 2)?;
         for key in page.items.iter().filter_map(|key| Key::new(key.clone()).ok()) {
-            scan.kept += u64::from(self.visit(draft, family, &key, now_ms, trust)?);
+            scan.kept += u64::from(self.visit(draft, family, &key, now)?);
         }
         self.scan = Some(match page.next {
             Some(last) => Scan { rest: scan.rest.behind(&last), ..scan },
@@ -179,28 +205,21 @@ impl Cleaner {
     }
 
     /// Removes the rows of a key that are due, and schedules the next visit. Returns whether a row stays.
-    fn visit(
-        &mut self,
-        draft: &mut Draft,
-        family: Family,
-        key: &Key,
-        now_ms: u64,
-        trust: Trust,
-    ) -> Result<bool, DraftError> {
+    fn visit(&mut self, draft: &mut Draft, family: Family, key: &Key, now: Now) -> Result<bool, DraftError> {
         if key.is_reserved() && !expires_although_reserved(family.kind, key.as_bytes()) {
             return Ok(true);
         }
-        draft.as_system(|draft| self.visit_rows(draft, family, key, now_ms, trust))
+        draft.as_system(|draft| self.visit_rows(draft, family, key, now))
     }
 
     fn visit_rows(
         &mut self,
         draft: &mut Draft,
-        Family { kind, deadline }: Family,
+        family: Family,
         key: &Key,
-        now_ms: u64,
-        trust: Trust,
+        now: Now,
     ) -> Result<bool, DraftError> {
+        let kind = family.kind;
         let mut rest = Some(Range::default());
         let mut next_ms = None::<u64>;
         let mut stays = false;
@@ -211,24 +230,13 @@ impl Cleaner {
                     self.schedule.set(kind, key, 0);
                     return Ok(true);
                 }
-                // The decision and the removal use the same writes, so a write that arrives meanwhile stays.
-                let writes = draft.named_writes(kind, key, name)?;
-                let Some(visible) = writes.first() else { continue };
-                let is_own = visible.dot.origin.node == self.node;
-                let due_ms = deadline(name, &visible.value).map(|deadline_ms| match is_own {
-                    true => deadline_ms.saturating_add(WRITER_DELAY_MS),
-                    false if trust == Trust::Confirmed => deadline_ms.saturating_add(GRACE_MS),
-                    false => deadline_ms.max(now_ms).saturating_add(GRACE_MS),
-                });
-                let is_due = due_ms.is_some_and(|due_ms| due_ms <= now_ms);
-                // A value that lost to a concurrent one goes at once. It would show again if a node that lacks it removed the winner.
-                let is_value = kind == Kind::EXPIRING && name == row::VALUE;
-                if is_due || is_value {
-                    let dots = writes.iter().skip(usize::from(!is_due)).map(|write| write.dot).collect();
-                    draft.named_remove_writes(kind, key, name, dots)?;
-                }
-                if !is_due {
-                    (stays, next_ms) = (true, next_ms.into_iter().chain(due_ms).min());
+                if kind == Kind::EXPIRING
+                    && let Some(target) = Timer::target(name)
+                {
+                    remove_timers_without_row(draft, key, target)?;
+                } else if let Visited::Stays { due_ms } = self.visit_row(draft, family, key, name, now)? {
+                    stays = true;
+                    next_ms = next_ms.into_iter().chain(due_ms).min();
                 }
             }
             rest = page.next.map(|last| range.behind(&last));
@@ -238,6 +246,83 @@ impl Cleaner {
         }
         Ok(stays)
     }
+
+    /// Removes a row and its timers if it is due.
+    fn visit_row(
+        &mut self,
+        draft: &mut Draft,
+        Family { kind, deadline }: Family,
+        key: &Key,
+        name: &[u8],
+        now: Now,
+    ) -> Result<Visited, DraftError> {
+        // The timers are read first. One that arrived after the row was read would seem to belong to no write.
+        let timer_name = Timer::name(name);
+        let timers =
+            if kind == Kind::EXPIRING { draft.named_writes(kind, key, &timer_name)? } else { Vec::new() };
+        // The decision and the removal use the same writes, so a write that arrives meanwhile stays.
+        let writes = draft.named_writes(kind, key, name)?;
+        let Some(visible) = writes.first() else { return Ok(Visited::Gone) };
+        let Some(deadline_ms) = deadline(name, &visible.value) else {
+            return Ok(Visited::Stays { due_ms: None });
+        };
+        let timer =
+            |write: &Write| Timer::decode(&write.value).filter(|timer| timer.deadline_ms == deadline_ms);
+        let by_deadline_ms = self.due_by_deadline(visible, deadline_ms, now);
+        let by_timers_ms =
+            timers.iter().filter_map(timer).filter_map(|timer| self.due_by_timer(name, timer, now));
+        let due_ms = by_timers_ms.fold(by_deadline_ms, u64::min);
+        let is_due = due_ms <= now.ms;
+        // A value that lost to a concurrent one goes at once. It would show again if a node that lacks it removed the winner.
+        let is_value = kind == Kind::EXPIRING && name == row::VALUE;
+        if is_due || is_value {
+            let dots = writes.iter().skip(usize::from(!is_due)).map(|write| write.dot).collect();
+            draft.named_remove_writes(kind, key, name, dots)?;
+        }
+        let ended: Vec<_> =
+            timers.iter().filter(|write| is_due || timer(write).is_none()).map(|write| write.dot).collect();
+        if !ended.is_empty() {
+            draft.named_remove_writes(kind, key, &timer_name, ended)?;
+        }
+        Ok(if is_due { Visited::Gone } else { Visited::Stays { due_ms: Some(due_ms) } })
+    }
+
+    /// When this node removes a write by its deadline. If the time is not trusted enough for that, the result is always in the future.
+    fn due_by_deadline(&self, write: &Write, deadline_ms: u64, now: Now) -> u64 {
+        let is_own = write.dot.origin.node == self.node;
+        match now.trust {
+            Trust::Confirmed | Trust::Unconfirmed if is_own => deadline_ms.saturating_add(WRITER_DELAY_MS),
+            Trust::Confirmed => deadline_ms.saturating_add(GRACE_MS),
+            Trust::Unconfirmed | Trust::Disputed => deadline_ms.max(now.ms).saturating_add(GRACE_MS),
+        }
+    }
+
+    /// When this node removes a row by its timer.
+    fn due_by_timer(&mut self, name: &[u8], timer: Timer, now: Now) -> Option<u64> {
+        let delayed = Timer { duration_ms: timer.duration_ms.saturating_add(WRITER_DELAY_MS), ..timer };
+        let due_ms = now.ms.saturating_add(self.ages.remaining_ms(delayed, now.uptime));
+        // A window that has begun by then can also hold the increments of correct clocks. It ends by its deadline.
+        Window::parse(name).is_none_or(|window| due_ms < window.start_ms()).then_some(due_ms)
+    }
+}
+
+/// What a visit has left of a row.
+enum Visited {
+    Gone,
+    /// A row without a deadline is never due.
+    Stays {
+        due_ms: Option<u64>,
+    },
+}
+
+/// Removes the timers of a row that a guest or an older node has removed.
+fn remove_timers_without_row(draft: &mut Draft, key: &Key, row: &[u8]) -> Result<(), DraftError> {
+    let name = Timer::name(row);
+    let timers = draft.named_writes(Kind::EXPIRING, key, &name)?;
+    if !draft.named_writes(Kind::EXPIRING, key, row)?.is_empty() {
+        return Ok(());
+    }
+    draft.named_remove_writes(Kind::EXPIRING, key, &name, timers.iter().map(|write| write.dot).collect())
 }
 
 fn expires_although_reserved(kind: Kind, key: &[u8]) -> bool {

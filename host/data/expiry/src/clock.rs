@@ -2,6 +2,8 @@
 //!
 //! A deadline is stored once and read on every node. So one wrong clock must neither set it nor remove the value for all nodes.
 
+use crate::timer::Uptime;
+
 /// An offset up to this counts as none. It covers the error of a measurement, which is at most half a round trip.
 pub const CLOCK_TOLERANCE_MS: u64 = 5000;
 
@@ -12,7 +14,7 @@ pub enum Trust {
     Confirmed,
     /// No linked peer reports its clock. The node removes only what it wrote, because it has set those deadlines.
     Unconfirmed,
-    /// Half of the clocks are far ahead of the others, so either half can be wrong. The node removes nothing.
+    /// Half of the clocks are far ahead of the others, so either half can be wrong. The node removes nothing by its deadline.
     Disputed,
 }
 
@@ -27,13 +29,15 @@ pub struct ClusterTime {
     pub latest_ms: u64,
     /// What the peers say about it.
     pub trust: Trust,
+    /// The start of the [timers](crate::Timer) that new writes need, because no other clock confirms this time.
+    pub timer_start: Option<Uptime>,
 }
 
 impl ClusterTime {
     /// The time of a node that is not in a cluster.
     #[must_use]
     pub fn alone(now_ms: u64) -> Self {
-        Self { now_ms, earliest_ms: now_ms, latest_ms: now_ms, trust: Trust::Confirmed }
+        Self { now_ms, earliest_ms: now_ms, latest_ms: now_ms, trust: Trust::Confirmed, timer_start: None }
     }
 
     /// Combines this node's clock with how far each peer's clock is ahead of it. `absent` has the last offsets of the peers without
@@ -52,7 +56,8 @@ impl ClusterTime {
             return Self { trust, ..Self::alone(earliest_ms) };
         }
         let latest_ms = own_ms.saturating_add_signed(middle.1);
-        Self { now_ms: own_ms.clamp(earliest_ms, latest_ms), earliest_ms, latest_ms, trust: Trust::Disputed }
+        let now_ms = own_ms.clamp(earliest_ms, latest_ms);
+        Self { now_ms, earliest_ms, latest_ms, trust: Trust::Disputed, timer_start: None }
     }
 
     /// The time from which a new value's time to live counts. The value then outlives it on no clock that can be right.

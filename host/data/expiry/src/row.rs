@@ -3,10 +3,13 @@
 //! | Row name | Each write holds |
 //! |---|---|
 //! | `c`, the end of a window, its length | What one origin has counted in that window |
+//! | `t`, the name of another row | A [`Timer`] for that row: its deadline, duration, run and start |
 //! | `v` | The deadline, and then the value |
 
 use bytes::Bytes;
 use numax_crdt::{ApplyError, Kind, Range, RowsInOrder, family::entries, family::named, row};
+
+use crate::timer::Timer;
 
 /// The name of the row that holds the value.
 pub(crate) const VALUE: &[u8] = b"v";
@@ -49,6 +52,10 @@ impl Window {
         Self { end_ms: start.saturating_add(length_ms), length_ms }
     }
 
+    pub(crate) fn start_ms(self) -> u64 {
+        self.end_ms.saturating_sub(self.length_ms)
+    }
+
     pub(crate) fn name(self) -> Vec<u8> {
         [&[COUNTER][..], &self.end_ms.to_be_bytes(), &self.length_ms.to_be_bytes()].concat()
     }
@@ -75,6 +82,8 @@ pub enum Row {
     Value(Timed),
     /// What one origin has counted in a window.
     Count(Window, u64),
+    /// How long another row lasts at most.
+    Timer(Timer),
 }
 
 impl Row {
@@ -83,6 +92,9 @@ impl Row {
     pub fn decode(name: &[u8], write: &Bytes) -> Option<Self> {
         if name == VALUE {
             return Timed::decode(write).map(Self::Value);
+        }
+        if Timer::target(name).is_some() {
+            return Timer::decode(write).map(Self::Timer);
         }
         Some(Self::Count(Window::parse(name)?, u64::from_be_bytes(write[..].try_into().ok()?)))
     }

@@ -47,6 +47,13 @@ impl Schedule {
         }
     }
 
+    /// Makes all keys due, including those that were forgotten.
+    pub(crate) fn make_all_due(&mut self) {
+        self.by_key.values_mut().for_each(|due_ms| *due_ms = 0);
+        self.by_time = self.by_key.keys().map(|(kind, key)| (0, *kind, key.clone())).collect();
+        self.incomplete_from = self.incomplete_from.map(|_| 0);
+    }
+
     pub(crate) fn is_due(&self, now_ms: u64) -> bool {
         self.by_time.first().is_some_and(|(due_ms, ..)| *due_ms <= now_ms)
     }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use numax_api_types::meters::ClusterMeters;
 use numax_config::{CopiesShort, CopyCount, NodeConfig, follow};
 use numax_crdt::{Dot, Key, NodeId};
-use numax_expiry::ClusterTime;
+use numax_expiry::{ClusterTime, Trust};
 use numax_jobs::JobName;
 use numax_jobs_driver::Jobs;
 use numax_locks_driver::{ClaimService, ConflictWatch, HeldLock, LockStatus};
@@ -564,10 +564,14 @@ impl Backend for Node {
 
     async fn cluster_time(&self) -> Result<ClusterTime, String> {
         let replica = Backend::replica(self).await?;
-        Ok(match self.inspector() {
+        let mut time = match self.inspector() {
             Some(inspector) => inspector.cluster_time().await,
             None => ClusterTime::alone(replica.now_ms()),
-        })
+        };
+        if self.cluster.is_none() || time.trust == Trust::Unconfirmed {
+            time.timer_start = self.expiry.as_ref().map(|expiry| expiry.uptime());
+        }
+        Ok(time)
     }
 
     fn clock_correction_ms(&self) -> i64 {

@@ -161,6 +161,25 @@ fn expiring_values_keep_their_deadlines() {
 }
 
 #[test]
+fn an_expiring_value_and_its_timer_are_one_entry() {
+    let [node] = nodes();
+    let token = key("a");
+    let set = |value: &'static str, ms| {
+        let uptime = Some(numax_expiry::Uptime { run: 1, ms });
+        let now = node.replica.now_ms();
+        node.turn(|draft| numax_expiry::set_with_timer(draft, &token, value.into(), HOUR, now, uptime));
+    };
+    let timer_name = numax_expiry::Timer::name(b"v");
+    let timer = || node.turn(|draft| draft.named_get(Kind::EXPIRING, &token, &timer_name));
+    set("good", 0);
+    let earlier = timer();
+    let period = node.during(|| set("bad", 1));
+    assert_ne!(timer(), earlier);
+    assert_eq!(outcomes(&node.undo(&period)), [("a", Restored)]);
+    assert_eq!(timer(), earlier);
+}
+
+#[test]
 fn a_preview_reports_the_same_and_writes_nothing() {
     let [node] = nodes();
     node.set("a", "good\x1b[2J");

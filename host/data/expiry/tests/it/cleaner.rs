@@ -51,8 +51,8 @@ fn a_write_that_the_cleaner_has_not_seen_survives() {
     b.receive(&a);
     b.at(HOUR).set("remote", "new", HOUR);
     let mut removals = a.draft(WRITER);
-    let now = a.at(HOUR).replica.now_ms();
-    assert_eq!(a.cleaner.step(&mut removals, now, Confirmed).unwrap(), 2);
+    let now = a.at(HOUR).now(Confirmed);
+    assert_eq!(a.cleaner.step(&mut removals, now).unwrap(), 2);
     assert!(!removals.is_empty());
     a.set("local", "new", HOUR);
     a.commit(removals);

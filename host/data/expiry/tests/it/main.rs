@@ -6,3 +6,4 @@ mod calls;
 mod cleaner;
 mod node;
 mod open;
+mod timers;

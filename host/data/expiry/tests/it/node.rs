@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use numax_crdt::{Key, Kind};
-use numax_expiry::{Cleaner, Family, Trust, WRITER};
+use numax_expiry::{Cleaner, Family, Now, Trust, Uptime, WRITER};
 use numax_fixture::{Clock, run};
 use numax_replica::{Applied, Draft, DraftError, Replica};
 use tokio::sync::broadcast::Receiver;
@@ -18,6 +18,10 @@ pub struct Node {
     pub replica: Replica,
     pub cleaner: Cleaner,
     clock: Clock,
+    /// The true milliseconds since [`START`], and how far the wall clock is ahead of them.
+    elapsed_ms: u64,
+    offset_ms: i64,
+    run: u64,
     applied: Receiver<Arc<Applied>>,
     _dir: tempfile::TempDir,
 }
@@ -31,14 +35,40 @@ impl Node {
             cleaner: Cleaner::new(replica.node(), &[Family::EXPIRING]),
             replica,
             clock,
+            elapsed_ms: 0,
+            offset_ms: 0,
+            run: id.into(),
             _dir: dir,
         }
     }
 
     /// Sets the clock to this many milliseconds after [`START`].
     pub fn at(&mut self, ms: u64) -> &mut Self {
-        self.clock.set(START + ms);
+        self.elapsed_ms = ms;
+        self.clock.set((START + ms).saturating_add_signed(self.offset_ms));
         self
+    }
+
+    /// Sets the wall clock ahead of the true time.
+    pub fn shift(&mut self, offset_ms: i64) -> &mut Self {
+        self.offset_ms = offset_ms;
+        self.at(self.elapsed_ms)
+    }
+
+    /// Begins another run, with a new cleaner.
+    pub fn restart(&mut self) -> &mut Self {
+        self.run += 256;
+        self.cleaner = Cleaner::new(self.replica.node(), &[Family::EXPIRING]);
+        self
+    }
+
+    pub fn uptime(&self) -> Uptime {
+        // The uptimes of two runs are unrelated.
+        Uptime { run: self.run, ms: self.run * HOUR + self.elapsed_ms }
+    }
+
+    pub fn now(&self, trust: Trust) -> Now {
+        Now { ms: self.replica.now_ms(), trust, uptime: self.uptime() }
     }
 
     pub fn draft(&self, writer: u64) -> Draft {
@@ -84,20 +114,18 @@ impl Node {
     /// Runs the cleaner until it has no work. Returns the number of keys that it visited.
     pub fn clean(&mut self, trust: Trust) -> usize {
         self.follow();
-        let now = self.replica.now_ms();
+        let now = self.now(trust);
+        self.cleaner.note_time(now);
         let mut visited = 0;
         for _ in 0..1000 {
             let mut draft = self.draft(WRITER);
-            visited += self.cleaner.step(&mut draft, now, trust).unwrap();
+            visited += self.cleaner.step(&mut draft, now).unwrap();
             self.commit(draft);
-            if !self.cleaner.has_work(now) {
-                return visited;
-            }
-            if trust == Trust::Disputed {
+            if !self.cleaner.has_work(now.ms) {
                 break;
             }
         }
-        assert_eq!(trust, Trust::Disputed, "the cleaner does not finish");
+        assert!(!self.cleaner.has_work(now.ms), "the cleaner does not finish");
         visited
     }
 

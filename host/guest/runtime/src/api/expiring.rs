@@ -30,8 +30,12 @@ impl Host for Session {
         let key = self.writable(KIND, &key, value.len())?;
         let _held = self.hold_bytes(value.len())?;
         let value = bytes::Bytes::from(value);
-        let start = time(self).await?.start_of_ttl(ttl_ms).map_err(SessionError::Unavailable)?;
-        self.step(|draft| numax_expiry::set(draft, &key, value.clone(), ttl_ms, start)).await
+        let time = time(self).await?;
+        let start = time.start_of_ttl(ttl_ms).map_err(SessionError::Unavailable)?;
+        self.step(|draft| {
+            numax_expiry::set_with_timer(draft, &key, value.clone(), ttl_ms, start, time.timer_start)
+        })
+        .await
     }
 
     async fn remove(&mut self, key: String) -> Answer<()> {
@@ -44,8 +48,14 @@ impl Host for Session {
         // The call returns the total, so it also reads. A rate limit counts requests, and does not end live connections.
         self.authorise_read(KIND, &key)?;
         let key = self.writable(KIND, &key, size_of::<u64>())?;
-        let now = time(self).await?.now_ms;
-        self.step_with_increments(|draft, turn| turn.increment(draft, &key, by, window_ms, now)).await
+        let ClusterTime { now_ms, timer_start, .. } = time(self).await?;
+        self.step_with_increments(|draft, turn| {
+            if let Some(start) = timer_start.filter(|_| by > 0) {
+                numax_expiry::start_window_timer(draft, &key, window_ms, now_ms, start)?;
+            }
+            turn.increment(draft, &key, by, window_ms, now_ms)
+        })
+        .await
     }
 
     async fn count(&mut self, key: String, window_ms: u64) -> Answer<u64> {

@@ -106,3 +106,19 @@ fn a_guest_on_the_wrong_clock_reads_the_time_of_the_majority() {
         reply.status == 200 && reply.json().as_u64().unwrap().abs_diff(true_seconds) < 600
     });
 }
+
+#[test]
+fn a_value_from_a_wrong_clock_without_peers_ends_although_its_writer_dies() {
+    let Some(site) = site() else { return };
+    let wrong = start(&site, "b", 2 * HOUR_MS, None);
+    let set = |key: &str, ttl_ms: i64| call(&wrong, "expiring.set", json!([key, "v", ttl_ms]));
+    until("the node takes writes", || set("short", 5000) == json!({ "gives": null }));
+    assert_eq!(set("long", HOUR_MS), json!({ "gives": null }));
+
+    let right = start(&site, "a", 0, Some(&wrong));
+    let value = |key: &str| call(&right, "expiring.get", json!([key]));
+    until("both values have arrived", || value("long")["gives"] == "v");
+    drop(wrong);
+    until("the short one has ended", || value("short") == json!({ "gives": null }));
+    assert_eq!(value("long")["gives"], "v");
+}

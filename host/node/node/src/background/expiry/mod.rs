@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use numax_crdt::{Kind, Range};
-use numax_expiry::{Cleaner, ClusterTime, Family, WRITER};
+use numax_expiry::{Cleaner, Family, Now, Uptime, WRITER};
 use numax_peer_reports::Inspector;
 use numax_replica::{Draft, Replica};
 use numax_tasks::spawn_blocking;
@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::datastore::Datastore;
-use clock::ClockCheck;
+use clock::{ClockCheck, UptimeClock};
 
 /// The families whose rows have deadlines.
 const FAMILIES: [Family; 2] =
@@ -31,25 +31,35 @@ const STEP_PAUSE: Duration = Duration::from_millis(2);
 const RETRY_PAUSE: Duration = Duration::from_secs(30);
 
 /// The running task. It ends when this is dropped.
-pub(crate) struct Expiry(AbortOnDropHandle<()>);
+pub(crate) struct Expiry {
+    task: AbortOnDropHandle<()>,
+    uptime: UptimeClock,
+}
 
 impl Expiry {
     /// The task waits until somebody opens the datastore. `inspector` is `None` outside a cluster.
     pub(crate) fn start(datastore: Arc<Datastore>, inspector: Option<Arc<Inspector>>) -> Arc<Self> {
-        Arc::new(Self(AbortOnDropHandle::new(numax_tasks::spawn(async move {
+        let uptime = UptimeClock::start();
+        let task = numax_tasks::spawn(async move {
             datastore.wait().await;
             if let Some(open) = datastore.opened() {
-                run(&open.replica, inspector).await;
+                run(&open.replica, inspector, uptime).await;
             }
-        }))))
+        });
+        Arc::new(Self { task: AbortOnDropHandle::new(task), uptime })
+    }
+
+    /// The monotonic clock by which this node starts and ends timers.
+    pub(crate) fn uptime(&self) -> Uptime {
+        self.uptime.read()
     }
 
     pub(crate) fn stop(&self) {
-        self.0.abort();
+        self.task.abort();
     }
 }
 
-async fn run(replica: &Replica, inspector: Option<Arc<Inspector>>) {
+async fn run(replica: &Replica, inspector: Option<Arc<Inspector>>, uptime: UptimeClock) {
     let mut clock = ClockCheck::new(inspector);
     // A node without such rows does not pay for following every batch.
     while !has_rows(replica).await {
@@ -72,14 +82,15 @@ async fn run(replica: &Replica, inspector: Option<Arc<Inspector>>) {
                 continue;
             }
         }
-        let time = clock.time(replica).await.filter(|time| cleaner.has_work(time.now_ms));
-        let Some(ClusterTime { now_ms, trust, .. }) = time else {
+        let (ms, trust) = clock.time(replica).await;
+        let now = Now { ms, trust, uptime: uptime.read() };
+        cleaner.note_time(now);
+        if !cleaner.has_work(now.ms) {
             next = Instant::now() + TICK;
             continue;
-        };
+        }
         let mut draft = draft(replica);
-        let step =
-            spawn_blocking(move || (cleaner.step(&mut draft, now_ms, trust).map(|_| draft.take()), cleaner));
+        let step = spawn_blocking(move || (cleaner.step(&mut draft, now).map(|_| draft.take()), cleaner));
         let Ok((batch, returned)) = step.await else { return };
         cleaner = returned;
         let committed = match batch {
@@ -87,7 +98,7 @@ async fn run(replica: &Replica, inspector: Option<Arc<Inspector>>) {
             Err(error) => Err(error.to_string()),
         };
         let pause = match &committed {
-            Ok(()) if cleaner.has_work(now_ms) => STEP_PAUSE,
+            Ok(()) if cleaner.has_work(now.ms) => STEP_PAUSE,
             Ok(()) => TICK,
             Err(error) => {
                 if !has_failed && !replica.is_closed() {
