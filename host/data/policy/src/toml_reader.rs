@@ -27,7 +27,10 @@ pub fn read<T>(
 }
 
 /// Like [`read`]. `removed` has the full names of former keys, each with the help that its error shows.
-pub(crate) fn read_with_removed<T>(
+///
+/// # Errors
+/// As [`read`].
+pub fn read_with_removed<T>(
     file: &str,
     source: &str,
     known: &[&str],

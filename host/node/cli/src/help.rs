@@ -9,6 +9,7 @@ use clap::{Arg, Command, CommandFactory, Parser};
 use numax_node::config::KEYS;
 
 use crate::args::Cli;
+use crate::removed_flags;
 
 /// Every command, in the order of a user's work. A group has at most 15.
 const GROUPS: &[(&str, &[&str])] = &[
@@ -54,6 +55,7 @@ pub(crate) fn parse() -> Result<Cli, clap::Error> {
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
             laid_out(&Vec::from_iter(std::env::args_os())).unwrap_or(error)
         }
+        ErrorKind::UnknownArgument => removed_flags::with_advice(error),
         _ => error,
     })
 }

@@ -14,6 +14,7 @@ mod node_name;
 mod profiling;
 mod progress;
 mod registry;
+mod removed_flags;
 mod settings;
 mod target;
 mod upload;

@@ -10,6 +10,24 @@ use numax_snapshots::Location;
 use crate::ModuleConfig;
 use crate::settings::{KEYS, Key};
 
+const NO_SUCCESSOR: &str = "remove it; no setting replaces it";
+
+/// The keys of older releases, each with the help that its error shows.
+pub(crate) const REMOVED: &[(&str, &str)] = &[
+    ("log", "write `log_level` and `log_format` under [observability]"),
+    ("storage.datastore_path", "rename it to `path`"),
+    ("tls.allowed_peers", "move it to [network]; remove it only if the list is empty"),
+    ("tls.insecure", "remove it; peers always verify certificates (see `numax ca`)"),
+    ("network.serialization_format", NO_SUCCESSOR),
+    ("observability.request_timeout_secs", NO_SUCCESSOR),
+    ("limits.max_peers", "remove it; `network.allowed_peers` restricts who connects"),
+    ("limits.op_log_limit", "remove it; `storage.op_log_budget` limits the log in bytes"),
+    ("limits.queued_ops_limit", NO_SUCCESSOR),
+    ("limits.seen_ops_limit", NO_SUCCESSOR),
+    ("limits.max_message_size", NO_SUCCESSOR),
+    ("limits.peer_dead_after_failures", NO_SUCCESSOR),
+];
+
 /// What the file says about one setting.
 #[derive(Debug, Clone)]
 pub(crate) struct Entry {

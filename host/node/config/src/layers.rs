@@ -33,8 +33,11 @@ pub fn load(inputs: &Inputs) -> Result<NodeConfig, ConfigError> {
     variables::refuse_misspelt(&inputs.variables)?;
     let (path, text) = read_file(inputs)?;
     let name = path.display().to_string();
-    let layer = toml_reader::read(&name, &text, &file::sections(), |root| file::read(root, &path))
-        .map_err(ConfigError::File)?;
+    let sections = file::sections();
+    let layer = toml_reader::read_with_removed(&name, &text, &sections, file::REMOVED, |root| {
+        file::read(root, &path)
+    })
+    .map_err(ConfigError::File)?;
     let resolver = Resolver { inputs, layer: &layer, path: &path, text: &text };
     let mut issues = Vec::new();
     let config = NodeConfig::resolve(|key| resolver.said(key), &mut issues)?;

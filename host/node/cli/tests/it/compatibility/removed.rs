@@ -53,10 +53,24 @@ fn a_datastore_with_a_prerelease_upload_opens_and_can_switch_to_another_version(
 fn a_setting_of_0_1_is_an_error() {
     let folder = tempfile::tempdir().unwrap();
     let at = folder.path();
-    command(at, "run --tls-insecure").expect(2, &["--tls-insecure"]);
     run_with(at, &["config", "validate"], &[("NX_PEER", "a:1")]).expect(2, &["did you mean NX_PEERS"]);
     // Ignoring these would open a new datastore, and admit every peer.
     fs::copy(fixture(APPS, "numax-0.1.toml"), at.join("numax.toml")).unwrap();
-    command(at, "config validate")
-        .expect(2, &["unknown key `storage.datastore_path`", "unknown key `tls.allowed_peers`"]);
+    let ended = command(at, "config validate").expect(2, &["rename it to `path`", "move it to [network]"]);
+    assert!(!ended.err.contains("unknown key"), "{}", ended.err);
+    fs::write(at.join("numax.toml"), "[log]\nlevel = 'info'\n").unwrap();
+    command(at, "config validate").expect(2, &["`log_level` and `log_format` under [observability]"]);
+}
+
+#[test]
+fn the_error_for_a_removed_flag_says_what_to_do() {
+    let folder = tempfile::tempdir().unwrap();
+    for (line, advice) in [
+        ("keys --kind counters", "now call it '--family'"),
+        ("get a --kind=counters", "now call it '--family'"),
+        ("run --tls-insecure", "peers always verify certificates"),
+        ("repair --new-epoch", "no flag replaces it"),
+    ] {
+        command(folder.path(), line).expect(2, &[advice]);
+    }
 }
