@@ -1,5 +1,6 @@
 //! The two grants of a node: that of the module's handlers, and that of the test's own calls.
 
+use crate::project::find_policy;
 use crate::protocol::{Kind, PolicySource};
 use numax_policy::{Policy, Values};
 use numax_runtime::ModuleGrant;
@@ -33,7 +34,7 @@ impl Grants {
         let policy = match (&source.file, &source.text) {
             (Some(file), _) => Some(Policy::load(file)),
             (None, Some(text)) => Some(Policy::parse(text, "policy.toml")),
-            (None, None) => None,
+            (None, None) => find_policy(&source.near)?.map(|file| Policy::load(&file)),
         };
         let policy = policy.transpose().map_err(|error| error.to_string())?;
         let has_policy = policy.is_some();

@@ -21,6 +21,7 @@ mod jobs;
 mod json;
 mod network;
 mod node;
+mod project;
 mod protocol;
 mod tasks;
 mod world;

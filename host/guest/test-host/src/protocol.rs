@@ -95,6 +95,9 @@ pub(crate) enum Request {
 pub(crate) struct PolicySource {
     pub(crate) file: Option<PathBuf>,
     pub(crate) text: Option<String>,
+    /// The folders whose projects are searched for a policy. If they have none, the node grants everything.
+    #[serde(default)]
+    pub(crate) near: Vec<PathBuf>,
     /// The section as JSON text, which keeps the order of the columns.
     pub(crate) tables: Option<String>,
     pub(crate) queues: Option<String>,

@@ -9,6 +9,7 @@ use crate::guest::Guest;
 use crate::json::{self, Json};
 use crate::network::replicate;
 use crate::node::Node;
+use crate::project::policy_files;
 use crate::protocol::{Failure, Id, Kind, PolicySource, Reply, Request};
 use numax_runtime::PeerState;
 use serde_json::{Value, json};
@@ -90,7 +91,10 @@ impl World {
     fn add_node(&mut self, policy: &PolicySource) -> Reply {
         self.last_id += 1;
         let mut node = Node::new(self.last_id, policy, self.shared.clone())?;
-        let reply = json!({ "node": self.last_id, "id": node.replica.node().to_string() });
+        let files = policy_files(&policy.near);
+        let searched: Vec<_> = files.iter().flatten().map(|file| file.to_string_lossy()).collect();
+        let id = node.replica.node().to_string();
+        let reply = json!({ "node": self.last_id, "id": id, "searched": searched });
         self.guests.insert(self.last_id, node.begin(Kind::Test));
         self.nodes.insert(self.last_id, node);
         Ok(reply)

@@ -2,6 +2,7 @@
 
 use crate::client::{Client, call};
 use serde_json::json;
+use std::fs;
 use std::path::Path;
 
 #[test]
@@ -41,4 +42,50 @@ fn the_policy_binds_the_handlers_and_a_denial_binds_the_test_too() {
     for session in [handler, node] {
         assert_eq!(host.send(call(session, "sets.add", json!(["a", "x"])))["error"]["tag"], "denied");
     }
+}
+
+/// The policy that a node gets for these folders of a tree of files, or its error. Each file grants a variable of its own.
+fn found(files: &[&str], near: &[&str]) -> String {
+    let root = tempfile::tempdir().unwrap();
+    let names: Vec<_> = (0..files.len()).map(|index| format!("FILE_{index}")).collect();
+    for (file, name) in files.iter().zip(&names) {
+        let mark = if file.starts_with("built/built.") { numax_policy::BUILT } else { "" };
+        let path = root.path().join(file);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, format!("{mark}\n[capabilities]\nenv = ['{name}']")).unwrap();
+    }
+    let near: Vec<_> = near.iter().map(|folder| root.path().join(folder)).collect();
+    let mut host = Client::new();
+    let reply = host.send(json!({ "op": "node", "policy": { "near": near } }));
+    if let Some(error) = reply["failed"].as_str() {
+        return error.to_owned();
+    }
+    let granted = host.ok(json!({ "op": "env", "node": reply["ok"]["node"], "names": names }));
+    let index = names.iter().position(|name| granted == json!([name]));
+    index.map_or("none", |index| files[index]).to_owned()
+}
+
+#[test]
+fn a_node_finds_the_policy_of_its_project() {
+    for policy in ["shop/policy.toml", "shop/shop.policy.toml"] {
+        for marker in ["Cargo.toml", "go.mod", "package.json", "pyproject.toml", "app.py", "main.js"] {
+            let files = [policy, &format!("shop/{marker}"), "shop/src/main.js", "policy.toml"];
+            for near in [&["shop"][..], &["shop/src", "."], &["absent", "shop/src/.."]] {
+                assert_eq!(found(&files, near), policy, "{marker}, {near:?}");
+            }
+        }
+        assert_eq!(found(&[policy, "shop/README.md"], &["shop"]), policy);
+    }
+}
+
+#[test]
+fn a_node_does_not_take_the_policy_of_something_else() {
+    assert_eq!(found(&["policy.toml", "go.mod", "shop/go.mod"], &["shop"]), "none");
+    assert_eq!(found(&["policy.toml", "shop/app.py", "shop/other.policy.toml"], &["shop"]), "none");
+}
+
+#[test]
+fn a_project_with_two_policies_is_refused_unless_a_build_wrote_one() {
+    assert!(found(&["shop/policy.toml", "shop/shop.policy.toml"], &["shop"]).contains("two policies"));
+    assert_eq!(found(&["built/policy.toml", "built/built.policy.toml"], &["built"]), "built/policy.toml");
 }
