@@ -79,7 +79,7 @@ export interface Options {
    * these requests. By default, each request waits for the one before.
    */
   interleave?: boolean;
-  /** The policy whose `[tables]` and `[queues]` the node has, and whose grants bind its handlers. By default, `policy.toml` in the working directory. */
+  /** The policy whose `[tables]` and `[queues]` the node has, and whose grants bind its handlers. By default, that of the test's project. */
   policy?: string | URL;
   /** The tables, in place of a policy: `{ notes: { maps: 'note:*', columns: { title: 'text' } } }`. */
   tables?: Record<string, Table>;

@@ -1,15 +1,31 @@
 // What the test's process knows of a test node: its number in the test host, its clock and its module's inputs.
 
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { currentCall } from '../parity.js';
 import { request } from './client.js';
 
-/** @typedef {{ file?: string, text?: string, tables?: string, queues?: string }} PolicySource */
+/** @typedef {{ file?: string, near?: string[], tables?: string, queues?: string }} PolicySource */
 
 /** The numbers of the nodes that the garbage collector has found. @type {number[]} */
 const unused = [];
 
 /** @type {FinalizationRegistry<number>} */
 const finalizer = new FinalizationRegistry((number) => unused.push(number));
+
+/** Bounds the unused nodes. Each has threads in the host, and too little memory here to start the collector. */
+const NODES_PER_COLLECTION = 32;
+
+let created = 0;
+
+/** Drops the nodes that the garbage collector has found, and runs it regularly. It reports its finds in a later task. */
+function dropUnused() {
+  if (unused.length > 0) request('drop', { nodes: unused.splice(0) });
+  if (++created % NODES_PER_COLLECTION !== 0) return;
+  // Only a new context gets the function.
+  setFlagsFromString('--expose-gc');
+  runInNewContext('gc()');
+}
 
 export class NodeState {
   /** Milliseconds for which handlers have waited for timers. */
@@ -37,7 +53,7 @@ export class NodeState {
    * @param {Record<string, string>} [env] the module's settings, unless they are those of the process
    */
   constructor(policy, env) {
-    if (unused.length > 0) request('drop', { nodes: unused.splice(0) });
+    dropUnused();
     const { node, id } = request('node', { policy });
     finalizer.register(this, node);
     /** It also names the session of the test's own calls. @type {number} */
