@@ -9,6 +9,7 @@ from typing import Any
 from numax._client import Err as Err
 from numax._client import refusal
 from numax._node import Session
+from numax._threads import exclusive
 
 
 def _case(tag: str) -> Callable[..., object]:
@@ -29,7 +30,7 @@ class _Interface:
         if member[0].isupper():
             return _case(member.partition("_")[2].lower()) if "_" in member else SimpleNamespace
         function = f"{self._name}.{member}".replace("_", "-")
-        return lambda *args: Session.here().call(function, *args)
+        return exclusive()(lambda *args: Session.here().call(function, *args))
 
 
 def __getattr__(name: str) -> Any:
@@ -39,6 +40,7 @@ def __getattr__(name: str) -> Any:
     return _Interface(name)
 
 
+@exclusive()
 def send(url: str, method: str, headers: list[tuple[str, bytes]], body: bytes, _timeout: float) -> Any:
     session = Session.here()
     session.request("wait", reason="fetch", url=url)
@@ -47,6 +49,7 @@ def send(url: str, method: str, headers: list[tuple[str, bytes]], body: bytes, _
     return session.node.fetch(session, url, method, headers, body)
 
 
+@exclusive()
 def next_id() -> str:
     session = Session.here()
     if session.is_handler:

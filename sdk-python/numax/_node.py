@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 import time
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any, ClassVar
 
 from numax._client import Client
@@ -15,7 +15,7 @@ from numax._ids import Ids
 class NodeState:
     """A node of the test host. The host drops it when this object is gone."""
 
-    def __init__(self, policy: dict[str, str]) -> None:
+    def __init__(self, policy: Mapping[str, object]) -> None:
         self.client = Client.shared()
         unused = self.client.unused_nodes
         if unused:

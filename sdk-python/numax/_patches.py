@@ -19,6 +19,7 @@ from typing import Any
 
 from numax import _inline
 from numax._node import NodeState, Session
+from numax._threads import OpenCall
 
 _real = SimpleNamespace(**vars(time))
 _select: Callable[..., Any] = selectors.DefaultSelector.select
@@ -89,6 +90,8 @@ def _select_and_wait(selector: Any, timeout: float | None = None) -> Any:
 
 
 def _connect_and_wait(connection: socket.socket, address: Any) -> None:
+    if _is_handler():
+        OpenCall.has_connected = True
     _wait("socket", None, lambda _: _connect(connection, address))
 
 

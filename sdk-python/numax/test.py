@@ -1,16 +1,17 @@
 """Nodes for unit tests. They run in the numax program, which must be on the PATH or named by the variable NUMAX. The module runs in
-the test's process. Values that a test names itself, such as `Counter("a")`, are those of the node that was made or called last."""
+the test's process. Values that a test names itself, such as `Counter("a")`, are those of the node that was made or called last.
+Threads use the nodes one at a time."""
 
 from __future__ import annotations
 
 import json
 import math
 import os
+import sys
 import traceback
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import partial
-from pathlib import Path
 from typing import Any, Literal, TypeVar
 from urllib.parse import urlsplit
 
@@ -18,6 +19,7 @@ from numax import events
 from numax._client import Stopped
 from numax._node import NodeState, Session
 from numax._patches import patched
+from numax._threads import exclusive, join_call
 from numax._values import Data, Duration, data
 from numax.http import SMALL, Repeated, Request, Response, by_name, header_lines, respond, to_response
 from numax.jobs import run_attempt
@@ -54,8 +56,8 @@ class Node:
     `env` has the settings, which are added to `os.environ` while the node runs a call. `fetch` stands for other servers: it gets
     each request of `numax.fetch`, and returns what a handler returns. `max_body` is the node's `http.max_body` in bytes.
 
-    The node has the `[tables]`, `[queues]` and `[capabilities]` of the file `policy`, by default `policy.toml` beside the module or in
-    the working directory. The grants bind the module's handlers, and not the test's own calls. `tables` declares tables without a file,
+    The node has the `[tables]`, `[queues]` and `[capabilities]` of the file `policy`, by default the policy of the module's
+    project. The grants bind the module's handlers, and not the test's own calls. `tables` declares tables without a file,
     and the node then grants everything: `{"notes": {"maps": "note:*", "columns": {"title": "text"}}}`. So does `queues`:
     `{"mail": {"attempts": 3}}`. Without a policy and without `queues`, every name is a queue with the default settings.
     """
@@ -66,22 +68,24 @@ class Node:
         queues: Mapping[str, Mapping[str, Any]] | None = None,
     ) -> None:
         sections = {"tables": tables, "queues": queues}
-        source = {name: json.dumps(section, default=dict) for name, section in sections.items() if section is not None}
+        source: dict[str, object] = {name: json.dumps(section, default=dict) for name, section in sections.items() if section is not None}
         if policy is not None and source:
             raise TypeError(f"pass a test node either policy or {' and '.join(source)}, not both")
-        if not source and (file := policy or _default_policy(module)):
-            source = {"file": os.path.abspath(file)}
+        if not source:
+            source = {"file": os.path.abspath(policy)} if policy else {"near": _folders(module)}
         self._module = module
         self._max_body = max_body
-        self._state = NodeState(source)
+        with exclusive():
+            self._state = NodeState(source)
+            self._env = {name: env[name] for name in self._state.request("env", names=list(env))} if env else {}
         self._state.fetch = fetch and partial(_fetch, fetch)
-        self._env = {name: env[name] for name in self._state.request("env", names=list(env))} if env else {}
         self._others: dict[int, Node] = {}
         """The nodes that it was ever linked with, directly or through others."""
         self.id = self._state.id
         """The node's id, as changes and messages name it."""
         self._turn("init", self._init)
 
+    @exclusive()
     def http(self, method: str, target: str, body: Data = b"", headers: Mapping[str, str] | None = None) -> Response:
         """The module's answer to a request."""
         content = data(body, "the body")
@@ -117,6 +121,7 @@ class Node:
         """
         return self._run_jobs(None)
 
+    @exclusive()
     def advance(self, duration: Duration) -> int:
         """Moves the clock forward by seconds or a `timedelta`, and stops it as `at` does. Returns the number of attempts.
 
@@ -129,6 +134,7 @@ class Node:
         self.at(start)
         return self._run_jobs(round(start * 1000) + round(seconds * 1000))
 
+    @exclusive()
     def jobs(self, queue: str | None = None) -> list[StoredJob]:
         """The waiting and failed jobs of all queues or of one, by due time. Occurrences are listed after `run_jobs` or `advance`."""
         listed = self._state.request("jobs", queue=queue)
@@ -146,10 +152,12 @@ class Node:
         """Lets the module go."""
         self._turn("event", getattr(self._module, "shutdown", lambda: None))
 
+    @exclusive()
     def deny(self, *families: str) -> None:
         """Denies these families, such as "sets", or "locks"."""
         self._state.request("deny", grants=families)
 
+    @exclusive()
     def at(self, time: float) -> None:
         """Stops the node's clock at this time, in seconds since 1970. Only a sleep of the module advances it.
 
@@ -158,6 +166,7 @@ class Node:
         """
         self._state.set_time(time)
 
+    @exclusive()
     def sync(self, other: Node) -> None:
         """Links two nodes: they exchange what they have, and from now on everything at once."""
         self._state.client.request("link", nodes=[self._state.number, other._state.number])
@@ -166,6 +175,7 @@ class Node:
             node._others = cluster
         self._deliver()
 
+    @exclusive()
     def cut(self, other: Node) -> None:
         """Cuts them off from each other. All nodes that were ever linked are voters, so a lock or a claim without their majority
         is `Unavailable`."""
@@ -199,6 +209,7 @@ class Node:
         session = Session.here()
 
         def run(index: int) -> T:
+            join_call()
             Session.current = Session(self._state)
             return self.turn(partial(f, index))
 
@@ -207,6 +218,7 @@ class Node:
         finally:
             Session.current = session
 
+    @exclusive()
     def _run_jobs(self, until_ms: int | None) -> int:
         attempts = 0
         while True:
@@ -219,6 +231,7 @@ class Node:
             if not self._deliver() and due.job is None:
                 return attempts
 
+    @exclusive()
     def _turn(self, kind: str, f: Callable[[], T]) -> T:
         """Runs `f` in a new session, and then the handlers that hear of what it did."""
         result = self._call(Session(self._state, self._begin(kind).session, kind != "test"), f)
@@ -259,10 +272,10 @@ class Node:
         return has_delivered
 
 
-def _default_policy(module: object) -> Path | None:
-    """`policy.toml` beside the module, or in the working directory."""
-    folders = (Path(getattr(module, "__file__", None) or ".").parent, Path.cwd())
-    return next((folder / "policy.toml" for folder in folders if (folder / "policy.toml").is_file()), None)
+def _folders(module: object) -> list[str]:
+    """Where the search for the policy starts: at the module, at the test that creates the node, and in the working directory."""
+    files = [getattr(module, "__file__", None), sys._getframe(2).f_globals.get("__file__")]
+    return [*(os.path.dirname(os.path.abspath(file)) for file in files if file), os.getcwd()]
 
 
 def _chunks(body: bytes) -> Iterator[bytes]:

@@ -63,6 +63,15 @@ class Grants(unittest.TestCase):
         self.policy.write_text("[capabilities]\nmap = ['*']")
         self.assertRaisesRegex(ValueError, "policy.toml:2", Node, None, policy=self.policy)
 
+    def test_a_node_has_the_policy_of_its_modules_project(self):
+        shop = self.policy.parent / "shop"
+        (shop / "src").mkdir(parents=True)
+        (shop / "pyproject.toml").touch()
+        module = SimpleNamespace(__file__=str(shop / "src/app.py"), http=lambda _: "hello")
+        self.assertEqual(Node(module).http("GET", "/").status, 200)
+        self.policy.rename(shop / "shop.policy.toml")
+        self.assertEqual(Node(module).http("GET", "/").status, 403)
+
     def test_a_timer_needs_time(self):
         numax.every(1, print)
         self.assertRaisesRegex(Denied, "time = true", self.handle, print)
