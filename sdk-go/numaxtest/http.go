@@ -23,6 +23,7 @@ const smallBody = 1 << 20
 // HTTP is the answer to a request; headers are pairs of names and values.
 func (n *Node) HTTP(method, target, body string, headers ...string) *httptest.ResponseRecorder {
 	n.t.Helper()
+	defer testhost.Exclusive()()
 	handler, is := n.guest.HTTP.(http.Handler)
 	if !is {
 		n.t.Fatal("main has not called onhttp.Handle")

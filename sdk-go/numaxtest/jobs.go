@@ -49,7 +49,7 @@ func (n *Node) Jobs(queues ...string) (found []StoredJob) {
 // RunJobs runs every job that is due, also those that the handlers enqueue, and returns the number of attempts. Jobs never run by
 // themselves. A handler's error is logged and does not fail the test, so check Jobs.
 //
-// The queues are those of the Policy. Without one, every name is a queue with the default settings.
+// The queues are those of the policy. Without one, every name is a queue with the default settings.
 func (n *Node) RunJobs() (attempts int) {
 	n.t.Helper()
 	return n.runJobs(testhost.Fields{})
@@ -62,6 +62,7 @@ func (n *Node) Advance(d time.Duration) (attempts int) {
 	if d < 0 {
 		n.t.Fatalf("Advance cannot move the clock back by %v; use At", -d)
 	}
+	defer testhost.Exclusive()()
 	start := n.host.Now()
 	n.At(start)
 	end := start.Add(d)
@@ -72,6 +73,7 @@ func (n *Node) Advance(d time.Duration) (attempts int) {
 
 func (n *Node) runJobs(fields testhost.Fields) (attempts int) {
 	n.t.Helper()
+	defer testhost.Exclusive()()
 	for {
 		var due struct {
 			Now     int64

@@ -3,12 +3,14 @@
 // Package numaxtest has in-memory nodes for tests. They run in the numax program, which must be on the PATH or named by the variable
 // NUMAX. The module runs in the test's process.
 //
-// A node grants everything unless a test passes Policy. Values that a test names itself, such as numax.Counter("a"), are those of the
-// node that was made or called last, so tests cannot be t.Parallel.
+// A node has the policy of the test's project, and grants everything if there is none. Values that a test names itself, such as
+// numax.Counter("a"), are those of the node that this test has made or called last. Parallel tests and goroutines use the nodes one
+// call at a time.
 package numaxtest
 
 import (
 	"maps"
+	"runtime"
 	"testing"
 	"time"
 
@@ -29,12 +31,15 @@ type Node struct {
 // New is an empty node that runs this program: New(t, main).
 func New(t testing.TB, main func(), options ...Option) *Node {
 	t.Helper()
+	testhost.BeginTest(t)
+	defer testhost.Exclusive()()
 	n := &Node{t: t}
-	chosen := settings{t: t, env: map[string]string{}, maxBody: 16 << 20}
+	_, caller, _, _ := runtime.Caller(1)
+	chosen := settings{t: t, env: map[string]string{}, maxBody: 16 << 20, policy: projectPolicy(caller)}
 	for _, option := range options {
 		option(&chosen)
 	}
-	host, err := testhost.NewNode(chosen.policyFile, chosen.env)
+	host, err := testhost.NewNode(chosen.policy, chosen.env)
 	n.check(err)
 	n.host = host
 	n.maxBody = chosen.maxBody
@@ -101,6 +106,7 @@ func (n *Node) At(now time.Time) { n.t.Helper(); n.check(n.host.At(now)) }
 // claims, and stay so after a Cut.
 func (n *Node) Sync(other *Node) {
 	n.t.Helper()
+	defer testhost.Exclusive()()
 	maps.Copy(n.cluster, other.cluster)
 	for _, node := range n.cluster {
 		node.cluster = n.cluster
@@ -113,6 +119,7 @@ func (n *Node) Cut(other *Node) { n.t.Helper(); n.setLink("cut", other) }
 
 func (n *Node) setLink(op string, other *Node) {
 	n.t.Helper()
+	defer testhost.Exclusive()()
 	n.check(testhost.Request(op, testhost.Fields{"nodes": []int{n.host.Number, other.host.Number}}, nil))
 	n.deliver()
 }

@@ -7,16 +7,26 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"numax.dev/sdk/internal/testhost"
 )
 
 // Option configures a node in New.
 type Option func(*settings)
 
 type settings struct {
-	t          testing.TB
-	env        map[string]string
-	maxBody    int
-	policyFile string
+	t       testing.TB
+	env     map[string]string
+	maxBody int
+	policy  testhost.Fields
+}
+
+// packageFolder is where go test has started this process. A test may leave it.
+var packageFolder, _ = os.Getwd()
+
+// projectPolicy asks for the policy of the project under test. The caller's file helps a test program that runs in another folder.
+func projectPolicy(caller string) testhost.Fields {
+	return testhost.Fields{"near": []string{filepath.Dir(caller), packageFolder}}
 }
 
 // Env passes a setting, as `numax run --env` does. It is in the process's environment while the node runs main or a call.
@@ -33,18 +43,20 @@ func Env(name, value string) Option {
 // MaxBody is the node's http.max_body in bytes, instead of 16 MiB.
 func MaxBody(bytes int) Option { return func(s *settings) { s.maxBody = bytes } }
 
-// Policy binds the module's handlers to the [capabilities] of a policy file, and declares its [tables] and [queues]. The test's own
-// calls need no grants.
+// Policy gives the node this file in place of the project's policy. Its [capabilities] bind the module's handlers, and it declares
+// the [tables] and [queues]. The test's own calls need no grants.
 func Policy(policyFile string) Option {
 	return func(s *settings) {
 		// go test repeats a cached test only for a change of the files that this process has opened.
 		_, err := os.ReadFile(policyFile)
+		var absolute string
 		if err == nil {
-			s.policyFile, err = filepath.Abs(policyFile)
+			absolute, err = filepath.Abs(policyFile)
 		}
 		if err != nil {
 			s.t.Fatal(err)
 		}
+		s.policy = testhost.Fields{"file": absolute}
 	}
 }
 

@@ -61,5 +61,5 @@ func (w waiting) RoundTrip(request *http.Request) (*http.Response, error) {
 }
 
 func beginFetch(request *http.Request) error {
-	return testhost.Here().BeginFetch(request.URL.Scheme + "://" + request.URL.Host)
+	return testhost.BeginFetch(request.URL.Scheme + "://" + request.URL.Host)
 }

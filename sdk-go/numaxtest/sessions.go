@@ -40,6 +40,7 @@ func (n *Node) request(op string, fields testhost.Fields, result any) {
 // turn runs f in a new session, and then the handlers that hear of what it did.
 func (n *Node) turn(kind string, f func() error) {
 	n.t.Helper()
+	defer testhost.Exclusive()()
 	n.call(n.begin(testhost.Fields{"kind": kind}).Session, testhost.Fields{}, f)
 	n.deliver()
 }

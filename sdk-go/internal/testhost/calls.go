@@ -63,6 +63,7 @@ func init() {
 	}
 	// To reflection, an enum is only a number.
 	numax_runtime_timers.Memory.Cron = func(name, expression string, scope numax_runtime_timers.Scope) {
+		defer exclusiveForSDK()()
 		args := []string{name, expression, scopes[scope]}
 		must(Here().Request("call", Fields{"name": "timers.cron", "args": args}, nil))
 	}
@@ -71,6 +72,7 @@ func init() {
 // forward makes a function that calls the host in the current session.
 func forward(name string, signature reflect.Type) reflect.Value {
 	return reflect.MakeFunc(signature, func(values []reflect.Value) []reflect.Value {
+		defer exclusiveForSDK()()
 		args := make([]any, len(values))
 		for i, value := range values {
 			args[i] = value.Interface()

@@ -4,6 +4,7 @@ package testhost
 
 import (
 	"maps"
+	"os"
 	"runtime"
 	"slices"
 	"sync"
@@ -32,21 +33,22 @@ var nodes struct {
 	unused  []int
 }
 
-// NewNode creates a node with those of the settings that its policy grants. Without a policy file, it grants everything.
-func NewNode(policyFile string, env map[string]string) (*Node, error) {
+// NewNode creates a node with those of the settings that its policy grants. With an empty policy, it grants everything.
+func NewNode(policy Fields, env map[string]string) (*Node, error) {
 	if err := dropUnused(); err != nil {
 		return nil, err
 	}
-	policy := Fields{}
-	if policyFile != "" {
-		policy["file"] = policyFile
-	}
 	var created struct {
-		Node int
-		Id   string
+		Node     int
+		Id       string
+		Searched []string
 	}
 	if err := Request("node", Fields{"policy": policy}, &created); err != nil {
 		return nil, err
+	}
+	for _, file := range created.Searched {
+		// go test repeats a cached test only for a change of the files that this process has tried to open.
+		_, _ = os.ReadFile(file)
 	}
 	n := &Node{Number: created.Node, ID: created.Id, env: map[string]string{}, ids: &clock.IDs{}}
 	runtime.AddCleanup(n, markUnused, n.Number)
@@ -153,12 +155,14 @@ func (s *Session) newID() string {
 func init() {
 	newID := clock.NewID
 	clock.Now = func() time.Time {
+		defer exclusiveForSDK()()
 		if s := Current(); s != nil {
 			return s.Node.Now()
 		}
 		return time.Now()
 	}
 	clock.Sleep = func(d time.Duration) {
+		defer exclusiveForSDK()()
 		if s := Current(); s != nil {
 			s.sleep(d)
 		} else {
@@ -166,6 +170,7 @@ func init() {
 		}
 	}
 	clock.NewID = func() string {
+		defer exclusiveForSDK()()
 		if s := Current(); s != nil {
 			return s.newID()
 		}

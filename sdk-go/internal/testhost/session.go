@@ -46,7 +46,7 @@ func Current() *Session { return ownTask().session.Load() }
 // Here is like Current. A test that has made no node gets one that grants everything.
 func Here() *Session {
 	if Current() == nil {
-		node, err := NewNode("", nil)
+		node, err := NewNode(Fields{}, nil)
 		if err != nil {
 			panic(err)
 		}
@@ -83,9 +83,11 @@ func (s *Session) Commit() {
 // Wait is the commit point before a "sleep" or before more of a "body".
 func (s *Session) Wait(reason string) { refusal(s.Request("wait", Fields{"reason": reason}, nil)) }
 
-// BeginFetch is the commit point before an outbound request. The error says that the policy does not grant the URL.
-func (s *Session) BeginFetch(url string) error {
-	return refusal(s.Request("wait", Fields{"reason": "fetch", "url": url}, nil))
+// BeginFetch is the commit point before an outbound request of the current session. The error says that the policy does not grant the URL.
+func BeginFetch(url string) error {
+	defer exclusiveForSDK()()
+	hasFetched.Store(true)
+	return refusal(Here().Request("wait", Fields{"reason": "fetch", "url": url}, nil))
 }
 
 // refusal returns an error that is meant for the guest, and panics with any other.

@@ -3,12 +3,8 @@
 package testhost
 
 import (
-	"context"
-	"runtime/pprof"
-	"strconv"
 	"sync"
 	"sync/atomic"
-	"unsafe"
 )
 
 // task is the test itself, or one of its concurrent functions. The host lets one task run at a time.
@@ -27,7 +23,6 @@ var (
 	running    atomic.Pointer[task]
 	lastNumber atomic.Int64
 	byNumber   sync.Map
-	byLabels   sync.Map
 
 	// broken is closed when the host no longer answers. The cause is set before that.
 	broken = make(chan struct{})
@@ -39,15 +34,10 @@ func init() {
 	byNumber.Store(root.number, root)
 }
 
-// goroutineLabels identifies the caller's profiler labels. A goroutine inherits them, so those that a handler starts find its task.
-//
-//go:linkname goroutineLabels runtime/pprof.runtime_getProfLabel
-func goroutineLabels() unsafe.Pointer
-
 // ownTask is the caller's task. A goroutine that belongs to none, such as that of a test's server, acts for the running task.
 func ownTask() *task {
-	if t, is := byLabels.Load(goroutineLabels()); is {
-		return t.(*task)
+	if t, is := owner().(*task); is {
+		return t
 	}
 	return running.Load()
 }
@@ -65,6 +55,7 @@ func lockOwnTask() *task {
 
 // Request sends a request, and returns when the host continues the caller's task. result is a pointer, or nil.
 func Request(op string, fields Fields, result any) error {
+	defer Exclusive()()
 	t := lockOwnTask()
 	defer t.mutex.Unlock()
 	send(op, fields)
@@ -78,6 +69,7 @@ func send(op string, fields Fields) {
 		return
 	default:
 	}
+	sentRequests.Add(1)
 	p, err := host()
 	var r reply
 	if err == nil {
@@ -122,16 +114,14 @@ func Fork(count int, f func(int)) error {
 }
 
 func (t *task) run(f func()) {
-	pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels("numax-task", strconv.Itoa(t.number))))
-	labels := goroutineLabels()
-	byLabels.Store(labels, t)
+	key := setOwner(t)
 	first := t.receive()
 	t.mutex.Unlock()
 	defer func() { // also after t.Fatal
 		t.mutex.Lock()
 		defer t.mutex.Unlock()
 		t.hasExited = true
-		byLabels.Delete(labels)
+		owners.Store(key, openCall{})
 		byNumber.Delete(t.number)
 		send("exit", nil)
 	}()
