@@ -15,9 +15,8 @@
 //
 // # Errors
 //
-// A query fails with numax.ErrInvalid unless it is one SELECT statement with a result of at most 10,000 rows and 4 MiB. It also
-// does so when the turn has written to a table that the query reads: call turn.Commit first. It fails with numax.ErrQuota when it
-// uses up the module's CPU time.
+// A query fails with numax.ErrInvalid unless it is one SELECT statement with a result of at most 10,000 rows and 4 MiB. It fails
+// with numax.ErrQuota when it uses up the module's CPU time.
 package sql
 
 import (

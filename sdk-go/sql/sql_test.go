@@ -136,14 +136,14 @@ func TestParametersHaveTheirTypes(t *testing.T) {
 	}
 }
 
-func TestAQuerySaysToCommitFirst(t *testing.T) {
+func TestAQuerySeesTheWritesOfItsTurn(t *testing.T) {
 	withArticles(t, func() {}).Turn(func() error {
-		err := errors.Join(numax.Map("article:c").Set("title", "Owls"), failure[int]("SELECT count(*) FROM articles"))
-		if !errors.Is(err, numax.ErrInvalid) || !strings.Contains(err.Error(), "commit first") {
+		if err := numax.Map("article:c").Set("title", "Owls"); err != nil {
 			t.Error(err)
 		}
-		turn.Commit()
 		expect(t, []int{3}, "SELECT count(*) FROM articles")
+		turn.Rollback()
+		expect(t, []int{2}, "SELECT count(*) FROM articles")
 		return nil
 	})
 }

@@ -255,7 +255,7 @@ export interface Sql {
   /**
    * Runs one SELECT statement, with one parameter for each placeholder, and returns one object for each row.
    * `invalid` for any other statement, for two columns with one name, and for a result above 10,000 rows or 4 MiB.
-   * It is also `invalid` when the open turn has written to a table that the query reads: call `turn.commit()` first.
+   * It sees the writes of its own turn.
    */
   <Row = Record<string, SqlValue>>(statement: string, ...parameters: SqlParameter[]): Row[];
   /** The same as a tagged template. Each value is bound as a parameter, and never becomes part of the statement. */

@@ -57,13 +57,12 @@ test('large integers in JSON stay exact', () => {
   assert.deepEqual(sql('SELECT n FROM users'), [{ n: 9007199254740993n }]);
 });
 
-test('a query after an uncommitted write says to commit', async () => {
+test('a query sees the writes of its turn', async () => {
   await node({}, { tables }).turn(() => {
     map('note:a').set('title', 'x');
-    assert.throws(() => sql('SELECT id FROM NOTES'), { code: 'invalid', message: /commit first/ });
-    assert.deepEqual(sql("SELECT 'notes' AS word"), [{ word: 'notes' }]);
-    turn.commit();
-    assert.equal(sql('SELECT id FROM notes').length, 1);
+    assert.deepEqual(sql('SELECT id FROM notes'), [{ id: 'a' }]);
+    turn.rollback();
+    assert.deepEqual(sql('SELECT id FROM notes'), []);
   });
 });
 

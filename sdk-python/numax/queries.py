@@ -60,8 +60,7 @@ class Sql:
         """Runs one SELECT statement, with one parameter for each placeholder, and returns one dictionary for each row.
 
         A cell is None, an `int`, a `float`, a `str` or `bytes`. A `json` column is text. Raises `Invalid` for any other statement,
-        for two columns with one name, and for a result above 10,000 rows or 4 MiB. It also does when the open turn has written
-        to a table that the query reads: call `turn.commit()` first.
+        for two columns with one name, and for a result above 10,000 rows or 4 MiB. It sees the writes of its own turn.
         """
         result = _run(_host.sql.query_packed, statement, parameters).value
         if isinstance(result, str):

@@ -50,13 +50,12 @@ class Queries(unittest.TestCase):
         Node(None, tables=TABLES)
         self.assertRaisesRegex(Invalid, "two columns named 'id'", sql, "SELECT 0 AS a, 1 AS id, 2 AS id")
 
-    def test_a_query_after_an_uncommitted_write_says_to_commit(self) -> None:
+    def test_a_query_sees_the_writes_of_its_turn(self) -> None:
         def write_and_query() -> None:
             Map("note:a")["title"] = "x"
-            self.assertRaisesRegex(Invalid, "commit first", sql, "SELECT id FROM NOTES")
-            self.assertEqual(sql("SELECT 'notes' AS word"), [{"word": "notes"}])
-            turn.commit()
             self.assertEqual(sql("SELECT id FROM notes"), [{"id": "a"}])
+            turn.rollback()
+            self.assertEqual(sql("SELECT id FROM notes"), [])
 
         Node(None, tables=TABLES).turn(write_and_query)
 

@@ -76,7 +76,7 @@ export const equalTo = (cells) => join(cells.map(([name, value]) => ({ text: `"$
 export const oneOf = (column, cells) => ({ text: `"${column}" IN (SELECT value FROM json_each(?))`, values: [JSON.stringify(cells)] });
 
 /**
- * The table as a transaction sees it. A query cannot read uncommitted writes, so the statement gets them as a parameter.
+ * The table as a transaction sees it. Its writes are not in the turn yet, so the statement gets them as a parameter.
  * @type {(table: Table, overlay?: Overlay) => Sql}
  */
 function source(table, overlay) {

@@ -31,11 +31,12 @@ use cause::with_cause;
 pub use params::{Params, ToSql};
 pub use search::search_terms;
 
-/// Runs one SELECT statement, and returns its rows as they are. It sees what this node had committed when the call began.
+/// Runs one SELECT statement, and returns its rows as they are. It sees what this node had committed when the call began, and
+/// the writes of its own turn.
 ///
 /// # Errors
-/// `Invalid` for any other statement, for a result above 10,000 rows or 4 MiB, and when the turn has written to a table that the
-/// query reads: [commit](crate::turn::commit) first. `Quota` when the query uses up the module's CPU time.
+/// `Invalid` for any other statement, and for a result above 10,000 rows or 4 MiB. `Quota` when the query uses up the
+/// module's CPU time.
 pub fn rows(statement: impl AsRef<str>, params: impl Params) -> Result<Rows> {
     let values = params.values()?;
     host::sql::query(statement.as_ref(), &values).map_err(|error| with_cause(error, &values))

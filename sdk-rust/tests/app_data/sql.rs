@@ -128,15 +128,13 @@ fn tables_follow_the_merged_values() {
 }
 
 #[test]
-fn a_query_says_to_commit_first() {
+fn a_query_sees_the_writes_of_its_turn() {
     add_articles().unwrap();
     let handle = |_| {
         Map("article:c").set("title", "Owls")?;
-        Ok(sql::rows("SELECT count(*) FROM articles", ()).unwrap_err().to_string())
+        Ok(all::<u8>("SELECT count(*) FROM articles")[0].to_string())
     };
-    let (_, refused) = numax::test::http(handle, "POST", "/", "");
-    assert!(refused.contains("commit first"), "{refused}");
-    assert_eq!(all::<u8>("SELECT count(*) FROM articles"), [3]);
+    assert_eq!(numax::test::http(handle, "POST", "/", "").1, "3");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The rows of tables that the follower has to read again.
+//! The rows of tables that have to be read again.
 
 use std::collections::BTreeSet;
 
@@ -35,7 +35,7 @@ pub(crate) fn tables_of(tables: &[Table], kind: Kind, key: &[u8]) -> impl Iterat
     tables.iter().enumerate().filter(move |(_, table)| covers(table)).map(|(index, _)| index)
 }
 
-fn has_row_per_entry(table: &Table) -> bool {
+pub(crate) fn has_row_per_entry(table: &Table) -> bool {
     matches!(table.source, Source::Fields | Source::Sets)
 }
 
@@ -66,24 +66,42 @@ impl Changes {
 
     pub(crate) fn add_batch(&mut self, tables: &[Table], batch: &Batch) {
         for op in &batch.ops {
-            for table in tables_of(tables, op.kind, op.key.as_bytes()) {
-                match &op.row {
-                    RowName::Named(entry) if has_row_per_entry(&tables[table]) => {
-                        self.add(table, &op.key, entry)
-                    }
-                    _ => self.add(table, &op.key, b""),
-                }
-            }
+            let row = match &op.row {
+                RowName::Named(name) => &name[..],
+                RowName::Own => b"",
+            };
+            self.add_row(tables, op.kind, &op.key, row);
+        }
+    }
+
+    /// Adds the rows of tables that one row of a value belongs to.
+    pub(crate) fn add_row(&mut self, tables: &[Table], kind: Kind, key: &Key, row: &[u8]) {
+        for table in tables_of(tables, kind, key.as_bytes()) {
+            self.add(table, key, if has_row_per_entry(&tables[table]) { row } else { b"" });
         }
     }
 
     /// Copies the names, because each would keep its whole batch in memory.
     fn add(&mut self, table: usize, key: &Key, entry: &[u8]) {
-        let row = RowId { table, key: key.detached(), entry: Bytes::copy_from_slice(entry) };
+        self.insert(RowId { table, key: key.detached(), entry: Bytes::copy_from_slice(entry) });
+    }
+
+    pub(crate) fn insert(&mut self, row: RowId) {
         let bytes = row.bytes();
         if self.rows.insert(row) {
             self.bytes += bytes;
         }
+    }
+
+    /// Moves all rows of `other` into this set.
+    pub(crate) fn append(&mut self, other: &mut Self) {
+        while let Some(row) = other.pop() {
+            self.insert(row);
+        }
+    }
+
+    pub(crate) fn contains(&self, row: &RowId) -> bool {
+        self.rows.contains(row)
     }
 
     pub(crate) fn pop(&mut self) -> Option<RowId> {

@@ -1,4 +1,4 @@
-//! A read-only connection that runs untrusted statements within limits.
+//! A connection that runs untrusted statements within limits.
 
 use std::{
     collections::HashMap,
@@ -14,6 +14,7 @@ use crate::{
     guard::Guard,
     math_functions,
     query::{Answer, MAX_BYTES, Query, Value},
+    schema,
     shared::Target,
     sqlite::{self, Budget},
     text_functions,
@@ -61,25 +62,50 @@ const FLAGS: [(DbConfig, bool); 7] = [
 ];
 
 const SETTINGS: &str = "
-    PRAGMA temp_store = MEMORY; PRAGMA cache_size = -8192; PRAGMA cell_size_check = ON; PRAGMA mmap_size = 0;
-    PRAGMA query_only = ON;";
+    PRAGMA temp_store = MEMORY; PRAGMA cache_size = -8192; PRAGMA cell_size_check = ON; PRAGMA mmap_size = 0;";
 
 pub(crate) struct Connection {
     pub target: Target,
-    sqlite: rusqlite::Connection,
+    pub sqlite: rusqlite::Connection,
     guard: Guard,
     /// The statements that the guard has accepted, with the tables that they read.
     accepted: HashMap<String, Vec<usize>>,
 }
 
 impl Connection {
+    /// Opens a read-only connection.
     pub(crate) fn open(target: &Target, tables: &[Table]) -> Result<Self, QueryFault> {
         let sqlite = sqlite::open(&target.path, OpenFlags::SQLITE_OPEN_READ_ONLY);
-        let opened = sqlite.and_then(|sqlite| Self::guarded(sqlite, target, tables));
+        let opened = sqlite.and_then(|sqlite| {
+            sqlite.execute_batch("PRAGMA query_only = ON")?;
+            Self::guarded(sqlite, target, tables)
+        });
         opened.map_err(|error| match is_from_system(&error) && target.path.exists() {
             true => unreadable(&error),
             false => QueryFault::Damaged(error.to_string()),
         })
+    }
+
+    /// Opens a connection that can write, but not commit.
+    pub(crate) fn open_scratch(target: &Target, tables: &[Table]) -> rusqlite::Result<Self> {
+        let sqlite = sqlite::open(&target.path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
+        let mut connection = Self::guarded(sqlite, target, tables)?;
+        connection.sqlite.commit_hook(Some(|| true))?;
+        connection
+            .sqlite
+            .set_prepared_statement_cache_capacity(CACHED_STATEMENTS + schema::statement_count(tables));
+        Ok(connection)
+    }
+
+    /// Runs the host's own statements. A row can be larger than the values that a query may compute.
+    pub(crate) fn with_large_rows<T, E: From<rusqlite::Error>>(
+        &self,
+        work: impl FnOnce(&rusqlite::Connection) -> Result<T, E>,
+    ) -> Result<T, E> {
+        let limit = self.sqlite.set_limit(Limit::SQLITE_LIMIT_LENGTH, i32::MAX)?;
+        let result = work(&self.sqlite);
+        self.sqlite.set_limit(Limit::SQLITE_LIMIT_LENGTH, limit)?;
+        result
     }
 
     /// Sets the limits and the guard of an open connection.
@@ -123,15 +149,9 @@ impl Connection {
     }
 
     /// Runs a query. The answer's `version` is left at 0.
-    pub(crate) fn query(&mut self, query: &Query<'_>, declared: &[Table]) -> Result<Answer, QueryFault> {
+    pub(crate) fn query(&mut self, query: &Query<'_>) -> Result<Answer, QueryFault> {
         let sql = query.statement.trim();
         let tables = self.accept(sql)?;
-        if let Some(table) = tables.iter().find(|table| query.uncommitted.contains(table)) {
-            return Err(QueryFault::invalid(format!(
-                "the query reads the table {}, to which this turn has uncommitted writes; commit first",
-                declared[*table].name
-            )));
-        }
         let mut statement = self.sqlite.prepare_cached(sql)?;
         bind(&mut statement, query.parameters)?;
         let columns: Vec<String> = statement.column_names().map(str::to_string).collect();
@@ -168,7 +188,7 @@ impl Connection {
     }
 
     /// Returns the tables that an allowed statement reads.
-    fn accept(&mut self, sql: &str) -> Result<Vec<usize>, QueryFault> {
+    pub(crate) fn accept(&mut self, sql: &str) -> Result<Vec<usize>, QueryFault> {
         if let Some(tables) = self.accepted.get(sql) {
             return Ok(tables.clone());
         }

@@ -7,18 +7,18 @@ use std::{
     time::{Duration, Instant},
 };
 
-use numax_crdt::Kind;
 use numax_policy::tables::Table;
-use numax_replica::{Moment, Reader, Replica};
+use numax_replica::{Moment, Replica, WriterId};
 
 use crate::{
-    changes,
     connection::Connection,
     error::{Error, QueryFault},
     follower,
     pool::Pool,
     query::{Answer, Query},
-    shared::{Shared, Status, version},
+    shared::{CATCH_UP_TIMEOUT, Shared, Status, version},
+    view::View,
+    write_lock::WriteLock,
 };
 
 /// How long [`Database::explain`] may take to compile a statement.
@@ -32,8 +32,8 @@ pub struct Database(Arc<Handle>);
 
 struct Handle {
     shared: Arc<Shared>,
-    reader: Reader,
     pool: Arc<Pool>,
+    lock: Arc<WriteLock>,
 }
 
 impl Drop for Handle {
@@ -51,22 +51,24 @@ impl Database {
     /// # Errors
     /// When the thread cannot start.
     pub fn open(replica: &Replica, folder: &Path, tables: &[Table]) -> Result<Self, Error> {
-        let shared = Arc::new(Shared::new(tables));
+        let shared = Arc::new(Shared::new(tables, replica.reader()));
         let pool = Arc::new(Pool::default());
+        let lock = Arc::new(WriteLock::default());
         let follow = {
             let shared = shared.clone();
             let replica = replica.clone();
             let span = tracing::Span::current();
             let pool = pool.clone();
+            let lock = lock.clone();
             let folder = folder.to_path_buf();
-            move || span.in_scope(|| follower::run(&shared, &pool, replica, &folder))
+            move || span.in_scope(|| follower::run(&shared, &pool, &lock, replica, &folder))
         };
         let thread = thread::Builder::new().name("numax-sql".to_string()).spawn(follow);
         let thread = thread.map_err(|error| {
             Error::Unavailable(format!("cannot start the thread for SQL tables: {error}"))
         })?;
         shared.follower.get_or_init(|| thread.thread().clone());
-        Ok(Self(Arc::new(Handle { shared, reader: replica.reader(), pool })))
+        Ok(Self(Arc::new(Handle { shared, pool, lock })))
     }
 
     /// Waits until the tables are complete for the first time.
@@ -74,7 +76,7 @@ impl Database {
     /// # Errors
     /// [`Error::Unavailable`] if they cannot be built, or the database is closed.
     pub async fn ready(&self) -> Result<(), Error> {
-        self.reach(Moment::default()).await
+        self.0.shared.reach(Moment::default()).await
     }
 
     /// Waits until the tables include every batch that the node had applied when the call began. Call it before each query. It
@@ -83,24 +85,15 @@ impl Database {
     /// # Errors
     /// [`Error::Unavailable`] while the tables cannot be updated, or if the database is closed.
     pub async fn caught_up(&self) -> Result<(), Error> {
-        self.reach(self.0.reader.moment()).await
+        self.0.shared.reach(self.0.shared.reader.moment()).await
     }
 
-    async fn reach(&self, moment: Moment) -> Result<(), Error> {
-        let shared = &self.0.shared;
-        if shared.state.borrow().includes(moment) {
-            return Ok(());
-        }
-        shared.hurry();
-        let mut states = shared.state.subscribe();
-        let state =
-            states.wait_for(|state| state.includes(moment) || state.closed || state.status.failure.is_some());
-        let state = state.await.map_err(|_| closed())?;
-        match &state.status.failure {
-            _ if state.includes(moment) => Ok(()),
-            Some(reason) => Err(Error::Unavailable(format!("cannot update the SQL tables: {reason}"))),
-            None => Err(closed()),
-        }
+    /// Waits until no rebuild is needed. Call it before a function that takes a [`View`], which would block a thread instead.
+    ///
+    /// # Errors
+    /// As for [`Database::caught_up`].
+    pub async fn rebuilt(&self) -> Result<(), Error> {
+        self.0.shared.reach(Moment { position: 0, ..self.0.shared.reader.moment() }).await
     }
 
     /// Runs a query on the tables as they are now. Blocks.
@@ -116,8 +109,58 @@ impl Database {
         keep_going: impl FnMut() -> bool + Send + 'static,
     ) -> Result<Answer, Error> {
         let versions = self.0.shared.state.borrow().versions.clone();
-        let answer = self.read(keep_going, |connection| connection.query(query, self.tables()))?;
+        let answer = self.read(keep_going, |connection| connection.query(query))?;
         Ok(Answer { version: version(&versions, &answer.tables), ..answer })
+    }
+
+    /// Whether a turn can see other rows in some table than the published ones. If not, it can use [`Database::query`].
+    pub fn differs_in(&self, view: &View<'_>) -> bool {
+        view.changed_tables(self.tables()).next().is_some()
+    }
+
+    /// Runs a query on the tables as a turn sees them: with its own writes, and with every batch that the node has applied by
+    /// now. Blocks, also for up to [`CATCH_UP_TIMEOUT`] while the tables catch up.
+    ///
+    /// # Errors
+    /// As for [`Database::query`].
+    pub fn query_in(
+        &self,
+        view: &mut View<'_>,
+        query: &Query<'_>,
+        keep_going: impl Fn() -> bool + Clone + Send + 'static,
+    ) -> Result<Answer, Error> {
+        let Handle { shared, lock, .. } = &*self.0;
+        // A turn with a lease must not wait for the follower, which waits for that lease.
+        if !lock.is_leased_to(view.draft.writer()) {
+            let read =
+                self.read(keep_going.clone(), |connection| connection.accept(query.statement.trim()))?;
+            if !view.changed_tables(self.tables()).any(|table| read.contains(&table)) {
+                shared.wait_for(shared.reader.moment(), Instant::now() + CATCH_UP_TIMEOUT, &keep_going)?;
+                return self.query(query, keep_going);
+            }
+        }
+        let mut entered = lock.enter(shared, view, &keep_going)?;
+        let tracker = &mut *entered.tracker;
+        let scratch = tracker.scratch().ok_or_else(Error::catching_up)?;
+        match scratch.connection.limited(keep_going, |connection| connection.query(query)) {
+            Ok(answer) => Ok(Answer { version: self.version(&answer.tables), ..answer }),
+            Err(fault) => {
+                if fault.spoils_connection() {
+                    tracker.close_scratch();
+                }
+                Err(self.report(fault, &tracker.path))
+            }
+        }
+    }
+
+    /// Whether this writer's rows are loaded, so that other turns wait for it. It should not queue behind them.
+    pub fn has_lease(&self, writer: WriterId) -> bool {
+        self.0.lock.is_leased_to(writer)
+    }
+
+    /// Says that this writer no longer needs its loaded rows. Without this call, the others wait until it seems idle.
+    pub fn end_lease(&self, writer: WriterId) {
+        self.0.lock.end_lease(Some(writer));
     }
 
     /// Returns the lines of a query's plan without running it. The parameters may be omitted. Blocks.
@@ -145,30 +188,23 @@ impl Database {
         };
         let result =
             connection.and_then(|connection| slot.connection.insert(connection).limited(keep_going, work));
-        result.map_err(|fault| match fault {
-            QueryFault::Failed(error) => {
-                // An interruption can hit SQLite at any allocation, so the connection is not used again.
-                slot.connection.take_if(|_| error == Error::Interrupted);
-                error
-            }
-            QueryFault::Damaged(damage) => {
-                slot.connection = None;
-                shared.report_damage(&target.path, &damage);
-                Error::Unavailable(format!(
-                    "the SQL tables are damaged and are being rebuilt; try again ({damage})"
-                ))
-            }
+        result.map_err(|fault| {
+            slot.connection.take_if(|_| fault.spoils_connection());
+            self.report(fault, &target.path)
         })
+    }
+
+    /// Starts a rebuild if a statement has found damage, and returns its error.
+    fn report(&self, fault: QueryFault, path: &Path) -> Error {
+        match fault {
+            QueryFault::Failed(error) => error,
+            QueryFault::Damaged(damage) => self.0.shared.report_damage(path, &damage),
+        }
     }
 
     /// The declared tables. Other functions name a table by its index here.
     pub fn tables(&self) -> &[Table] {
         &self.0.shared.tables
-    }
-
-    /// The tables that a write to this value can change.
-    pub fn tables_of(&self, kind: Kind, key: &[u8]) -> impl Iterator<Item = usize> {
-        changes::tables_of(self.tables(), kind, key)
     }
 
     /// A number that grows whenever one of these tables changes.
@@ -183,7 +219,7 @@ impl Database {
     pub async fn changed(&self, tables: &[usize], since: u64) -> Result<(), Error> {
         let mut states = self.0.shared.state.subscribe();
         let state = states.wait_for(|state| state.closed || version(&state.versions, tables) > since).await;
-        if state.is_ok_and(|state| !state.closed) { Ok(()) } else { Err(closed()) }
+        if state.is_ok_and(|state| !state.closed) { Ok(()) } else { Err(Error::closed()) }
     }
 
     /// The current state. It does no I/O.
@@ -211,8 +247,4 @@ impl std::fmt::Debug for Database {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Database").field("status", &self.status()).finish_non_exhaustive()
     }
-}
-
-fn closed() -> Error {
-    Error::Unavailable("the SQL tables are closed".to_string())
 }

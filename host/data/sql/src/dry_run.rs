@@ -35,7 +35,7 @@ pub fn dry_run(tables: &[Table], statement: &str) -> Result<Answer, Error> {
     let mut connection = create().map_err(|error| cannot_create(error.to_string()))?;
     let query = Query::first_rows(statement, 1);
     let began = Instant::now();
-    let answer = connection.limited(move || began.elapsed() < TIMEOUT, |it| it.query(&query, tables));
+    let answer = connection.limited(move || began.elapsed() < TIMEOUT, |it| it.query(&query));
     answer.map_err(|fault| match fault {
         QueryFault::Failed(error) => error,
         QueryFault::Damaged(damage) => cannot_create(damage),

@@ -18,6 +18,18 @@ pub enum Error {
     Unavailable(String),
 }
 
+impl Error {
+    /// The error after a wait of [`CATCH_UP_TIMEOUT`](crate::CATCH_UP_TIMEOUT).
+    #[must_use]
+    pub fn catching_up() -> Self {
+        Self::Unavailable("the SQL tables are catching up or being rebuilt; try again".to_string())
+    }
+
+    pub(crate) fn closed() -> Self {
+        Self::Unavailable("the SQL tables are closed".to_string())
+    }
+}
+
 /// Why a connection has no result.
 #[derive(Debug)]
 pub(crate) enum QueryFault {
@@ -30,6 +42,11 @@ pub(crate) enum QueryFault {
 impl QueryFault {
     pub(crate) fn invalid(message: impl Into<String>) -> Self {
         Self::Failed(Error::Invalid(message.into()))
+    }
+
+    /// Whether the connection must not be used again. An interruption can hit SQLite at any allocation.
+    pub(crate) fn spoils_connection(&self) -> bool {
+        matches!(self, Self::Damaged(_) | Self::Failed(Error::Interrupted))
     }
 }
 

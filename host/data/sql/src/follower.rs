@@ -15,9 +15,10 @@ use crate::{
     files::Files,
     pool::Pool,
     schema,
-    shared::{Rebuild, Shared, Target},
+    shared::{Rebuild, Shared, Target, block_on},
     tracker::{REPLACED, Tracker, check_running},
     wal,
+    write_lock::WriteLock,
 };
 
 /// How long the follower collects batches for one transaction, unless a query waits.
@@ -27,8 +28,11 @@ const GROUP_WINDOW: Duration = Duration::from_millis(10);
 const MIN_RETRY: Duration = Duration::from_millis(250);
 const MAX_RETRY: Duration = Duration::from_secs(16);
 
+/// How often an idle follower checks whether the replica has closed. Nothing wakes it for that.
+const IDLE_INTERVAL: Duration = Duration::from_millis(500);
+
 /// Runs until the database or the replica is closed.
-pub(crate) fn run(shared: &Arc<Shared>, pool: &Pool, replica: Replica, folder: &Path) {
+pub(crate) fn run(shared: &Arc<Shared>, pool: &Pool, lock: &WriteLock, replica: Replica, folder: &Path) {
     let _closed = MarkClosed(shared);
     let declaration = schema::declaration(&shared.tables);
     let files = loop {
@@ -44,6 +48,7 @@ pub(crate) fn run(shared: &Arc<Shared>, pool: &Pool, replica: Replica, folder: &
     Follower {
         shared,
         pool,
+        lock,
         replica,
         files,
         folder,
@@ -66,6 +71,7 @@ impl Drop for MarkClosed<'_> {
 struct Follower<'a> {
     shared: &'a Arc<Shared>,
     pool: &'a Pool,
+    lock: &'a WriteLock,
     replica: Replica,
     files: Files,
     folder: &'a Path,
@@ -80,6 +86,8 @@ impl Follower<'_> {
         loop {
             self.shared.mark_behind();
             let Err(fault) = self.follow();
+            self.lock.lock().take();
+            self.lock.end_lease(None);
             if check_running(self.shared, &self.replica).is_err() {
                 return;
             }
@@ -105,31 +113,57 @@ impl Follower<'_> {
     /// Opens or builds a file, and keeps it up to date until something fails.
     fn follow(&mut self) -> Result<Infallible, Fault> {
         let newest = self.files.newest().map_err(|error| Fault::Failed(error.to_string()))?;
-        let (path, mut tracker) = match newest.filter(|_| !self.must_rebuild) {
-            Some(path) => self.open(&path).map(|tracker| (path, tracker))?,
+        let mut tracker = match newest.filter(|_| !self.must_rebuild) {
+            Some(path) => self.open(&path)?,
             None => {
                 self.must_rebuild = true;
                 // Queries that have already begun may still need the published file.
                 let published = self.shared.state.borrow().target.clone();
                 self.files.keep_only(published.as_ref().map(|target| &*target.path));
                 self.shared.update_quietly(|state| state.status.rebuild = Some(Rebuild::default()));
-                let path = self.files.next();
-                Tracker::build(&path, self.shared, &self.replica).map(|tracker| (path, tracker))?
+                Tracker::build(&self.files.next(), self.shared, &self.replica)?
             }
         };
-        let path = Arc::from(path);
-        self.catch_up(&mut tracker, &path)?;
-        (self.replacements, self.must_rebuild, self.retry) = (Some(tracker.replacements), false, MIN_RETRY);
-        self.files.keep_only(Some(&path));
+        // Turns also take notices from the tracker, so this thread has its own to wake it.
+        let mut notices = self.replica.applied();
+        self.catch_up(&mut tracker)?;
+        self.replacements = Some(tracker.replacements);
+        self.must_rebuild = false;
+        self.retry = MIN_RETRY;
+        self.files.keep_only(Some(&tracker.path));
         self.pool.close_idle();
+        let mut record_due = tracker.record_due();
+        *self.lock.lock() = Some(tracker);
         loop {
-            tracker.wait()?;
+            let is_due = || {
+                let has_stopped = check_running(self.shared, &self.replica).is_err();
+                (has_stopped || self.shared.is_urgent() || Instant::now() >= record_due).then_some(())
+            };
+            block_on(async { drop(notices.recv().await) }, IDLE_INTERVAL, is_due);
+            check_running(self.shared, &self.replica)?;
             self.shared.mark_behind();
             self.sleep(GROUP_WINDOW, || self.shared.is_urgent());
             self.shared.clear_urgent();
             self.check_damage()?;
-            self.catch_up(&mut tracker, &path)?;
+            notices = notices.resubscribe();
+            record_due = self.update()?;
         }
+    }
+
+    /// Takes the write lock and catches up. Returns when the next record is due.
+    fn update(&self) -> Result<Instant, Fault> {
+        let mut slot = self.lock.lock();
+        if slot.as_mut().ok_or(Fault::Stopped)?.has_changes()? {
+            drop(slot);
+            slot = self.lock.lock_after_lease();
+        }
+        // After a fault, no turn may get the tracker.
+        let mut tracker = slot.take().ok_or(Fault::Stopped)?;
+        self.catch_up(&mut tracker)?;
+        if !tracker.has_open_scratch() {
+            self.lock.end_lease(None);
+        }
+        Ok(slot.insert(tracker).record_due())
     }
 
     fn open(&self, path: &Path) -> Result<Tracker, Fault> {
@@ -147,7 +181,8 @@ impl Follower<'_> {
     }
 
     /// Commits a transaction, and publishes it to queries.
-    fn catch_up(&self, tracker: &mut Tracker, path: &Arc<Path>) -> Result<(), Fault> {
+    fn catch_up(&self, tracker: &mut Tracker) -> Result<(), Fault> {
+        let path = &tracker.path.clone();
         let (moment, committed) = tracker.catch_up()?;
         let mut failure = None;
         let wal_bytes = tracker.writer.wal.bytes();
@@ -173,6 +208,7 @@ impl Follower<'_> {
             tracing::info!("the SQL tables are up to date again");
         }
         if wal_bytes >= wal::NORMAL_BYTES {
+            tracker.roll_back_scratch();
             tracker.writer.trim_wal();
             let wal_bytes = tracker.writer.wal.bytes();
             self.shared.update_quietly(|state| {

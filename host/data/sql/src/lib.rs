@@ -1,12 +1,13 @@
 //! SQL tables that a node derives from its merged rows.
 //!
-//! A [`Database`] is one SQLite file with the tables that one policy declares. It is a cache: only its follower thread writes to
+//! A [`Database`] is one SQLite file with the tables that one policy declares. It is a cache: only its follower thread commits to
 //! it, and it is rebuilt from the rows whenever it cannot be trusted. This crate knows nothing of WebAssembly.
 //!
 //! - Writing: `follower` opens or rebuilds the file. `tracker` brings it up to date: `changes` lists the rows to read, `source`
 //!   reads them, `columns` converts them, and `writer` stores them with the statements of `schema`. `wal` bounds SQLite's log.
 //! - Searching: `words` splits texts and search terms into tokens.
 //! - Reading: `pool` lends a `connection`, which runs a statement after `guard` has accepted it.
+//! - Reading in a turn that has written: `write_lock` lends the `scratch` connection, into which `tracker` loads the turn's `view`.
 //!
 //! docs/design/sql.md gives the reasons.
 
@@ -30,6 +31,7 @@ mod pool;
 mod query;
 mod row;
 mod schema;
+mod scratch;
 mod shared;
 mod source;
 #[allow(unsafe_code, reason = "rusqlite has no safe interface to SQLite's allocator and clock")]
@@ -38,8 +40,10 @@ mod text_functions;
 #[allow(unsafe_code, reason = "rusqlite has no safe interface to the tokenizers of FTS5")]
 mod tokenizer;
 mod tracker;
+mod view;
 mod wal;
 mod words;
+mod write_lock;
 mod writer;
 
 pub use database::Database;
@@ -47,4 +51,5 @@ pub use dry_run::dry_run;
 pub use error::Error;
 pub use files::remove;
 pub use query::{Answer, MAX_BYTES, MAX_ROWS, Query, Value};
-pub use shared::{Rebuild, Status};
+pub use shared::{CATCH_UP_TIMEOUT, Rebuild, Status};
+pub use view::View;

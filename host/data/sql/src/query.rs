@@ -72,21 +72,12 @@ pub struct Query<'a> {
     pub truncate: bool,
     /// A result with more bytes is an error.
     pub max_bytes: usize,
-    /// The tables to which the caller has uncommitted writes. A query that reads one of them is refused before it runs.
-    pub uncommitted: &'a [usize],
 }
 
 impl<'a> Query<'a> {
     /// A query with the limits [`MAX_ROWS`] and [`MAX_BYTES`].
     pub fn new(statement: &'a str, parameters: &'a [Value]) -> Self {
-        Self {
-            statement,
-            parameters,
-            max_rows: MAX_ROWS,
-            truncate: false,
-            max_bytes: MAX_BYTES,
-            uncommitted: &[],
-        }
+        Self { statement, parameters, max_rows: MAX_ROWS, truncate: false, max_bytes: MAX_BYTES }
     }
 
     /// A query without parameters that stops after `rows` rows.

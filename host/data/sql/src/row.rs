@@ -1,25 +1,66 @@
 //! Writes one row to a declared table and to its `each` and `search` tables.
 
+use numax_policy::tables::Table;
 use rusqlite::{Connection, OptionalExtension, Result, params_from_iter, types::ValueRef};
 
-use crate::{columns::scalars, query::Value, schema::Statements};
+use crate::{
+    changes::RowId,
+    columns::{Cells, Content, scalars},
+    query::Value,
+    schema::{self, Statements},
+};
+
+/// What [`write`] found and did.
+pub(crate) struct Written<'a> {
+    pub existed: bool,
+    pub changed: bool,
+    /// The columns whose new values did not fit.
+    pub misfits: Vec<&'a str>,
+}
+
+/// Inserts or updates a row, or deletes it if there is no content. With `is_new`, the table must not have the row.
+pub(crate) fn write<'a>(
+    connection: &Connection,
+    table: &'a Table,
+    statements: &Statements,
+    id: &RowId,
+    content: Option<&Content>,
+    is_new: bool,
+) -> Result<Written<'a>> {
+    let cells = content.map(|content| Cells::new(table, content));
+    let names = [name_value(table.id_of(id.key.as_bytes()).unwrap_or_default()), name_value(&id.entry)];
+    let row = RowWrite { connection, key: &names[..schema::key_columns(table).len()] };
+    let values = cells.as_ref().map(|cells| &cells.values[..]);
+    let old = if is_new { None } else { row.find(statements, values.unwrap_or_default())? };
+    let changed = row.apply(statements, old.as_ref(), values)?;
+    Ok(Written {
+        existed: old.is_some(),
+        changed,
+        misfits: cells.map(|cells| cells.misfits).unwrap_or_default(),
+    })
+}
+
+/// An id, field or element is text. Only a legacy guest can write one that is not UTF-8, and that one is a blob.
+fn name_value(name: &[u8]) -> ValueRef<'_> {
+    if std::str::from_utf8(name).is_ok() { ValueRef::Text(name) } else { ValueRef::Blob(name) }
+}
 
 /// A row that is in the table.
-pub(crate) struct Existing {
+struct Existing {
     rowid: i64,
     /// For each cell, whether it equals the new one.
     unchanged: Vec<bool>,
 }
 
-pub(crate) struct RowWrite<'a> {
-    pub connection: &'a Connection,
+struct RowWrite<'a> {
+    connection: &'a Connection,
     /// The values of the key columns.
-    pub key: &'a [ValueRef<'a>],
+    key: &'a [ValueRef<'a>],
 }
 
 impl RowWrite<'_> {
     /// Looks the row up, and compares it with `cells`. They are empty if the row is to be deleted.
-    pub(crate) fn find(&self, statements: &Statements, cells: &[Value]) -> Result<Option<Existing>> {
+    fn find(&self, statements: &Statements, cells: &[Value]) -> Result<Option<Existing>> {
         let mut find = self.connection.prepare_cached(&statements.find)?;
         let values = self.key.iter().copied().chain(cells.iter().map(Value::as_sql));
         let values = values.chain(std::iter::repeat(ValueRef::Null)).take(find.parameter_count());
@@ -31,12 +72,7 @@ impl RowWrite<'_> {
     }
 
     /// Replaces `old` by `new`, and returns whether they differ.
-    pub(crate) fn apply(
-        &self,
-        statements: &Statements,
-        old: Option<&Existing>,
-        new: Option<&[Value]>,
-    ) -> Result<bool> {
+    fn apply(&self, statements: &Statements, old: Option<&Existing>, new: Option<&[Value]>) -> Result<bool> {
         let unchanged = old.filter(|_| new.is_some()).map(|old| &old.unchanged);
         if (old.is_none() && new.is_none()) || unchanged.is_some_and(|cells| !cells.contains(&false)) {
             return Ok(false);

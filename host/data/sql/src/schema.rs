@@ -37,6 +37,11 @@ pub(crate) fn quote(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 
+/// How many statements a connection needs to update these tables.
+pub(crate) fn statement_count(tables: &[Table]) -> usize {
+    tables.iter().map(|table| 6 + 2 * table.each.len()).sum()
+}
+
 /// The statements for one declared table.
 pub(crate) struct Statements {
     pub create: String,

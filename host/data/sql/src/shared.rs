@@ -2,19 +2,27 @@
 
 use std::{
     path::Path,
+    pin::pin,
     sync::{
         Arc, OnceLock,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
-    thread::Thread,
+    task::{Context, Poll, Wake, Waker},
+    thread::{self, Thread},
     time::{Duration, Instant},
 };
 
 use numax_policy::tables::Table;
-use numax_replica::Moment;
+use numax_replica::{Moment, Reader};
 use tokio::sync::watch;
 
-use crate::wal;
+use crate::{error::Error, wal};
+
+/// How long a statement waits for the tables to catch up. They need more than milliseconds only for a rebuild.
+pub const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How often a blocked thread asks whether it should keep waiting.
+const WAIT_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The state of a database, for operators.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -95,6 +103,7 @@ pub(crate) fn version(versions: &[u64], tables: &[usize]) -> u64 {
 
 pub(crate) struct Shared {
     pub tables: Vec<Table>,
+    pub reader: Reader,
     pub state: watch::Sender<State>,
     pub follower: OnceLock<Thread>,
     /// See [`Database::limit_file_size`](crate::Database::limit_file_size).
@@ -105,9 +114,10 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    pub(crate) fn new(tables: &[Table]) -> Self {
+    pub(crate) fn new(tables: &[Table], reader: Reader) -> Self {
         Self {
             tables: tables.to_vec(),
+            reader,
             state: watch::Sender::new(State { versions: vec![0; tables.len()], ..State::default() }),
             follower: OnceLock::new(),
             max_file_bytes: AtomicU64::new(u64::MAX),
@@ -128,14 +138,46 @@ impl Shared {
         self.update_quietly(|state| _ = state.behind_since.get_or_insert_with(Instant::now));
     }
 
-    /// Asks for a rebuild, unless the file has been replaced already.
-    pub(crate) fn report_damage(&self, path: &Path, damage: &str) {
+    /// Waits until the published file includes this moment.
+    pub(crate) async fn reach(&self, moment: Moment) -> Result<(), Error> {
+        if self.state.borrow().includes(moment) {
+            return Ok(());
+        }
+        self.hurry();
+        let mut states = self.state.subscribe();
+        let state =
+            states.wait_for(|state| state.includes(moment) || state.closed || state.status.failure.is_some());
+        let state = state.await.map_err(|_| Error::closed())?;
+        match &state.status.failure {
+            _ if state.includes(moment) => Ok(()),
+            Some(reason) => Err(Error::Unavailable(format!("cannot update the SQL tables: {reason}"))),
+            None => Err(Error::closed()),
+        }
+    }
+
+    /// The same for a thread that may block.
+    pub(crate) fn wait_for(
+        &self,
+        moment: Moment,
+        deadline: Instant,
+        keep_going: &impl Fn() -> bool,
+    ) -> Result<(), Error> {
+        let give_up = || match keep_going() {
+            true => (Instant::now() >= deadline).then(|| Err(Error::catching_up())),
+            false => Some(Err(Error::Interrupted)),
+        };
+        block_on(self.reach(moment), WAIT_INTERVAL, give_up)
+    }
+
+    /// Asks for a rebuild, unless the file has been replaced already. Returns the error for the statement that found the damage.
+    pub(crate) fn report_damage(&self, path: &Path, damage: &str) -> Error {
         self.update_quietly(|state| {
             if state.target.as_ref().is_some_and(|target| *target.path == *path) {
                 state.damage.get_or_insert_with(|| damage.to_string());
             }
         });
         self.hurry();
+        Error::Unavailable(format!("the SQL tables are damaged and are being rebuilt; try again ({damage})"))
     }
 
     /// Makes the follower catch up now.
@@ -161,5 +203,33 @@ impl Shared {
 
     pub(crate) fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::SeqCst)
+    }
+}
+
+/// Polls `future` on this thread until it is ready, or `give_up` returns a result. That is called whenever the thread is
+/// unparked, and after each `interval`.
+pub(crate) fn block_on<T>(
+    future: impl Future<Output = T>,
+    interval: Duration,
+    mut give_up: impl FnMut() -> Option<T>,
+) -> T {
+    let waker = Waker::from(Arc::new(Unpark(thread::current())));
+    let mut future = pin!(future);
+    loop {
+        if let Poll::Ready(result) = future.as_mut().poll(&mut Context::from_waker(&waker)) {
+            return result;
+        }
+        if let Some(result) = give_up() {
+            return result;
+        }
+        thread::park_timeout(interval);
+    }
+}
+
+struct Unpark(Thread);
+
+impl Wake for Unpark {
+    fn wake(self: Arc<Self>) {
+        self.0.unpark();
     }
 }

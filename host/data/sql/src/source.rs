@@ -22,7 +22,9 @@ pub(crate) fn read(draft: &mut Draft, table: &Table, row: &RowId) -> Result<Opti
         Source::Fields => draft.map_get(key, entry)?.map(Content::Object),
         Source::Sets => draft.set_contains(key, entry)?.then_some(Content::Element),
         Source::Registers => draft.register_get(key)?.map(Content::Object),
-        // A counter that has changed exists, because counters are never removed.
+        Source::Counters | Source::PnCounters if !draft.counter_was_written(table.source.kind(), key)? => {
+            None
+        }
         Source::Counters => Some(Content::Count(draft.counter_value(key)?.into())),
         Source::PnCounters => Some(Content::Count(draft.pn_counter_value(key)?.into())),
     })

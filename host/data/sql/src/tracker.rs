@@ -3,16 +3,17 @@
 //! A notice says only which rows have changed. The tracker reads their current content, which can already include later
 //! batches. So a transaction ends only after a pause of the committer, in which the tracker has read every row that changed up
 //! to that pause. The tables then equal the rows at one moment between two batches.
+//!
+//! A turn's rows are loaded into the scratch connection in the same way, together with the batches that the file still lacks.
 
 use std::{
+    collections::BTreeMap,
     path::Path,
-    pin::pin,
     sync::Arc,
-    task::{Context, Poll, Wake, Waker},
-    thread::{self, Thread},
     time::{Duration, Instant},
 };
 
+use bytes::Bytes;
 use numax_crdt::{Batch, VersionVector};
 use numax_replica::{Applied, Draft, Moment, Paused, Replica, Trouble};
 use tokio::sync::broadcast::{Receiver, error::TryRecvError};
@@ -22,8 +23,10 @@ use crate::{
     columns::Content,
     error::Fault,
     schema,
+    scratch::Scratch,
     shared::{Rebuild, Shared},
     source,
+    view::View,
     writer::{Committed, Record, Writer},
 };
 
@@ -48,7 +51,7 @@ pub(crate) const REPLACED: Fault = Fault::Stale("the node's rows were replaced")
 
 /// The outcome of a pause.
 enum Pause {
-    /// All changes up to this moment have been read.
+    /// All changes up to this moment are noted, and they are few enough to read them in this pause.
     Complete(Moment),
     /// Too many rows have changed to read them in a pause.
     Busy,
@@ -56,7 +59,24 @@ enum Pause {
     Gap(VersionVector),
 }
 
+/// The outcome of [`Tracker::load_scratch`].
+pub(crate) struct Loaded {
+    /// Whether the scratch connection has every applied batch. Otherwise it has at least those of the file.
+    pub is_complete: bool,
+    /// How many rows were loaded because the turn has changed them.
+    pub own_rows: usize,
+}
+
 pub(crate) struct Tracker {
+    pub path: Arc<Path>,
+    /// Declared before the writer, so that the writer closes last and empties the write-ahead log.
+    scratch: Option<Scratch>,
+    /// The published rows that the scratch connection has, and the file lacks.
+    in_scratch: Changes,
+    /// The scratch connection has all batches up to here, or will when it begins a transaction.
+    scratch_moment: Moment,
+    /// The file has all batches up to here.
+    file_moment: Moment,
     pub writer: Writer,
     /// The [`Moment::replacements`] of the rows that the file is derived from.
     pub replacements: u64,
@@ -65,7 +85,7 @@ pub(crate) struct Tracker {
     declaration: String,
     draft: Draft,
     notices: Receiver<Arc<Applied>>,
-    /// The batches whose rows are in the file, in `buffer` or in `changes`.
+    /// The batches whose rows are in the file, in `buffer`, in `in_scratch` or in `changes`.
     noted: VersionVector,
     /// All batches up to this log position are noted.
     noted_position: u64,
@@ -82,7 +102,7 @@ impl Tracker {
     /// Continues with an existing file.
     pub(crate) fn open(path: &Path, shared: &Arc<Shared>, replica: &Replica) -> Result<Self, Fault> {
         let (writer, record) = Writer::open(path, shared)?;
-        let mut tracker = Self::new(writer, shared, replica);
+        let mut tracker = Self::new(path, writer, shared, replica);
         if record.generation != tracker.generation {
             return Err(REPLACED);
         }
@@ -96,7 +116,7 @@ impl Tracker {
 
     /// Fills a new file from the rows. The first [`Tracker::catch_up`] completes it.
     pub(crate) fn build(path: &Path, shared: &Arc<Shared>, replica: &Replica) -> Result<Self, Fault> {
-        let mut tracker = Self::new(Writer::create(path, shared)?, shared, replica);
+        let mut tracker = Self::new(path, Writer::create(path, shared)?, shared, replica);
         let mut rows = 0;
         for (index, table) in shared.tables.iter().enumerate() {
             let report = |rows| {
@@ -113,7 +133,8 @@ impl Tracker {
                 if rows % PROGRESS_ROWS == 0 {
                     report(rows)?;
                 }
-                tracker.writer.write(index, key, entry, Some(&content))
+                let row = RowId { table: index, key: key.clone(), entry: Bytes::copy_from_slice(entry) };
+                tracker.writer.write(&row, Some(&content))
             })?;
         }
         tracker.writer = tracker.writer.finish_building(path)?;
@@ -121,12 +142,17 @@ impl Tracker {
     }
 
     /// Starts from the current moment.
-    fn new(writer: Writer, shared: &Arc<Shared>, replica: &Replica) -> Self {
+    fn new(path: &Path, writer: Writer, shared: &Arc<Shared>, replica: &Replica) -> Self {
         let notices = replica.applied();
         let (moment, noted) = replica.paused(|paused| (paused.moment, paused.vector.clone()));
         let mut draft = Draft::new(replica.reader(), 0);
         draft.load_inline(true);
         Self {
+            path: path.into(),
+            scratch: None,
+            in_scratch: Changes::default(),
+            scratch_moment: Moment::default(),
+            file_moment: Moment::default(),
             writer,
             replacements: moment.replacements,
             shared: shared.clone(),
@@ -145,24 +171,15 @@ impl Tracker {
         }
     }
 
-    /// Waits until a batch is applied, somebody needs the tables, or the next record is due.
-    pub(crate) fn wait(&mut self) -> Result<(), Fault> {
-        let waker = Waker::from(Arc::new(Unpark(thread::current())));
-        let received = {
-            let mut next = pin!(self.notices.recv());
-            loop {
-                if let Poll::Ready(received) = next.as_mut().poll(&mut Context::from_waker(&waker)) {
-                    break received.ok();
-                }
-                check_running(&self.shared, &self.replica)?;
-                if self.shared.is_urgent() || Instant::now() >= self.record_due {
-                    break None;
-                }
-                // Nothing wakes this thread when the replica closes.
-                thread::park_timeout(Duration::from_millis(500));
-            }
-        };
-        received.map_or(Ok(()), |notice| self.note(&notice))
+    /// When the file next records batches that changed no table.
+    pub(crate) fn record_due(&self) -> Instant {
+        self.record_due
+    }
+
+    /// Whether [`Tracker::catch_up`] would probably write to the file, and so roll the scratch connection back.
+    pub(crate) fn has_changes(&mut self) -> Result<bool, Fault> {
+        self.receive(CHANGES_BYTES)?;
+        Ok(self.changes.len() + self.in_scratch.len() > 0 || Instant::now() >= self.record_due)
     }
 
     /// Applies all batches up to now in one transaction, and returns the moment that the file has reached.
@@ -172,6 +189,9 @@ impl Tracker {
             // The number also changes when the datastore compacts its files. The next pause detects a real replacement.
             self.generation = self.replica.generation();
             self.record_due = Instant::now() + RECORD_INTERVAL;
+        }
+        if self.in_scratch.len() > 0 {
+            self.roll_back_scratch();
         }
         let replica = self.replica.clone();
         let mut pause_rows = PAUSE_ROWS;
@@ -188,11 +208,14 @@ impl Tracker {
             }
         };
         self.write_buffer()?;
+        self.file_moment = moment;
+        self.scratch_moment = moment;
         if !self.writer.in_transaction() && !is_record_due && self.recorded.is_some() {
             return Ok((moment, Committed::default()));
         }
         let record = Record { generation: self.generation, vector: self.noted.clone() };
         if self.recorded.as_ref() != Some(&record) {
+            self.roll_back_scratch();
             self.writer.record(&self.declaration, &record)?;
             self.recorded = Some(record);
         }
@@ -200,6 +223,16 @@ impl Tracker {
     }
 
     fn read_in_pause(&mut self, paused: &Paused<'_>, max_rows: usize) -> Result<Pause, Fault> {
+        let pause = self.note_in_pause(paused, max_rows)?;
+        if matches!(pause, Pause::Complete(_)) {
+            while let Some(row) = self.changes.pop() {
+                self.read(row)?;
+            }
+        }
+        Ok(pause)
+    }
+
+    fn note_in_pause(&mut self, paused: &Paused<'_>, max_rows: usize) -> Result<Pause, Fault> {
         if paused.moment.replacements != self.replacements {
             return Err(REPLACED);
         }
@@ -214,13 +247,7 @@ impl Tracker {
             self.noted.clone_from(paused.vector);
         }
         self.noted_position = paused.moment.position;
-        if self.changes.len() > max_rows {
-            return Ok(Pause::Busy);
-        }
-        while let Some(row) = self.changes.pop() {
-            self.read(row)?;
-        }
-        Ok(Pause::Complete(paused.moment))
+        Ok(if self.changes.len() > max_rows { Pause::Busy } else { Pause::Complete(paused.moment) })
     }
 
     /// Notes the waiting notices until the changes take `max_bytes`. Returns whether none is left.
@@ -239,8 +266,8 @@ impl Tracker {
     fn note(&mut self, notice: &Applied) -> Result<(), Fault> {
         // A notice without a dot is a state transfer, which the next pause detects.
         if let Some(dot) = notice.dot.filter(|_| notice.position > self.noted_position) {
-            self.noted.advance(dot);
             self.changes.add_notice(&self.shared.tables, notice)?;
+            self.noted.advance(dot);
         }
         Ok(())
     }
@@ -289,22 +316,102 @@ impl Tracker {
     }
 
     fn write_buffer(&mut self) -> Result<(), Fault> {
+        if !self.buffer.is_empty() {
+            self.roll_back_scratch();
+        }
         self.buffer_bytes = 0;
         for (row, content) in std::mem::take(&mut self.buffer) {
-            self.writer.write(row.table, &row.key, &row.entry, content.as_ref())?;
+            self.writer.write(&row, content.as_ref())?;
         }
         Ok(())
+    }
+
+    /// The scratch connection, if it is in a transaction.
+    pub(crate) fn scratch(&mut self) -> Option<&mut Scratch> {
+        self.scratch.as_mut().filter(|scratch| scratch.is_open())
+    }
+
+    pub(crate) fn has_open_scratch(&self) -> bool {
+        self.scratch.as_ref().is_some_and(Scratch::is_open)
+    }
+
+    /// Ends the transaction of the scratch connection, so that the follower can write.
+    pub(crate) fn roll_back_scratch(&mut self) {
+        self.scratch.take_if(|scratch| scratch.roll_back().is_err());
+        self.changes.append(&mut self.in_scratch);
+        self.scratch_moment = self.file_moment;
+    }
+
+    pub(crate) fn close_scratch(&mut self) {
+        self.scratch = None;
+        self.roll_back_scratch();
+    }
+
+    /// Makes the scratch connection show what a turn sees now. After an error, call [`Tracker::close_scratch`].
+    pub(crate) fn load_scratch(&mut self, view: &mut View<'_>) -> Result<Loaded, Fault> {
+        let mut scratch = self.begin_scratch()?;
+        let (mut outdated, own_rows) = scratch.outdated_rows(view);
+        let mut rows = BTreeMap::new();
+        let mut bytes = 0;
+        while let Some(row) = outdated.pop() {
+            let content = scratch.read(view, &mut self.draft, &row)?;
+            bytes += content.as_ref().map_or(0, Content::bytes);
+            rows.insert(row, content);
+            if bytes >= BUFFER_BYTES {
+                scratch.load(std::mem::take(&mut rows))?;
+                bytes = 0;
+            }
+        }
+        // If no batch has arrived by now, the rows above were read at the moment of the others.
+        let mut is_complete = self.shared.reader.moment() == self.scratch_moment;
+        if !is_complete && self.receive(CHANGES_BYTES)? && self.changes.len() <= PAUSE_ROWS {
+            let replica = self.replica.clone();
+            is_complete =
+                replica.paused(|paused| self.read_for_scratch(paused, &scratch, view, &mut rows))?;
+        }
+        scratch.load(rows)?;
+        self.scratch = Some(scratch);
+        Ok(Loaded { is_complete, own_rows })
+    }
+
+    /// Takes the scratch connection out of the tracker, with an open transaction.
+    fn begin_scratch(&mut self) -> Result<Scratch, Fault> {
+        if let Some(scratch) = self.scratch.take_if(|scratch| scratch.is_open()) {
+            return Ok(scratch);
+        }
+        self.roll_back_scratch();
+        let target = self.shared.state.borrow().target.clone().ok_or(REPLACED)?;
+        let mut scratch = match self.scratch.take() {
+            Some(scratch) if scratch.connection.target == target => scratch,
+            _ => Scratch::open(&target, &self.shared)?,
+        };
+        scratch.begin()?;
+        Ok(scratch)
+    }
+
+    /// Reads the rows of all batches that the scratch connection lacks. Returns false if that needs the follower.
+    fn read_for_scratch(
+        &mut self,
+        paused: &Paused<'_>,
+        scratch: &Scratch,
+        view: &mut View<'_>,
+        rows: &mut BTreeMap<RowId, Option<Content>>,
+    ) -> Result<bool, Fault> {
+        let moment = match self.note_in_pause(paused, PAUSE_ROWS) {
+            Ok(Pause::Complete(moment)) => moment,
+            Ok(Pause::Busy | Pause::Gap(_)) | Err(Fault::Stale(_)) => return Ok(false),
+            Err(fault) => return Err(fault),
+        };
+        while let Some(row) = self.changes.pop() {
+            self.in_scratch.insert(row.clone());
+            let content = scratch.read(view, &mut self.draft, &row)?;
+            rows.insert(row, content);
+        }
+        self.scratch_moment = moment;
+        Ok(true)
     }
 }
 
 pub(crate) fn check_running(shared: &Shared, replica: &Replica) -> Result<(), Fault> {
     if shared.is_stopping() || replica.is_closed() { Err(Fault::Stopped) } else { Ok(()) }
-}
-
-struct Unpark(Thread);
-
-impl Wake for Unpark {
-    fn wake(self: Arc<Self>) {
-        self.0.unpark();
-    }
 }

@@ -1,4 +1,4 @@
-//! The one connection that writes to a database file.
+//! The one connection that commits to a database file.
 
 use std::{
     collections::HashSet,
@@ -7,13 +7,14 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-use numax_crdt::{Key, VersionVector};
-use rusqlite::{Connection, OpenFlags, OptionalExtension, config::DbConfig, params, types::ValueRef};
+use numax_crdt::VersionVector;
+use rusqlite::{Connection, OpenFlags, OptionalExtension, config::DbConfig, params};
 
 use crate::{
-    columns::{Cells, Content},
+    changes::RowId,
+    columns::Content,
     error::Fault,
-    row::RowWrite,
+    row,
     schema::{self, Statements, quote},
     shared::Shared,
     sqlite,
@@ -125,8 +126,7 @@ impl Writer {
         connection.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false)?;
         connection.execute_batch(if building { BUILDING } else { FOLLOWING })?;
         connection.execute_batch(SETTINGS)?;
-        let statements: usize = shared.tables.iter().map(|table| 6 + 2 * table.each.len()).sum();
-        connection.set_prepared_statement_cache_capacity(statements + 16);
+        connection.set_prepared_statement_cache_capacity(schema::statement_count(&shared.tables) + 16);
         let new = |table| TableWriter {
             statements: Statements::new(table),
             rows: 0,
@@ -183,35 +183,25 @@ impl Writer {
     }
 
     /// Inserts or updates a row, or deletes it if there is no content. It starts a transaction if none is open.
-    pub(crate) fn write(
-        &mut self,
-        index: usize,
-        key: &Key,
-        entry: &[u8],
-        content: Option<&Content>,
-    ) -> Result<(), Fault> {
+    pub(crate) fn write(&mut self, id: &RowId, content: Option<&Content>) -> Result<(), Fault> {
         self.begin()?;
         let shared = self.shared.clone();
-        let table = &shared.tables[index];
-        let id = table.id_of(key.as_bytes()).unwrap_or_default();
-        let cells = content.map(|content| Cells::new(table, content));
-        let names = [name_value(id), name_value(entry)];
-        let row = RowWrite { connection: &self.connection, key: &names[..schema::key_columns(table).len()] };
-        let state = &mut self.tables[index];
-        let values = cells.as_ref().map(|cells| &cells.values[..]);
-        let old = if self.building { None } else { row.find(&state.statements, values.unwrap_or_default())? };
-        state.rows += i64::from(values.is_some()) - i64::from(old.is_some());
-        state.changed |= row.apply(&state.statements, old.as_ref(), values)?;
+        let table = &shared.tables[id.table];
+        let state = &mut self.tables[id.table];
+        let written = row::write(&self.connection, table, &state.statements, id, content, self.building)?;
+        state.rows += i64::from(content.is_some()) - i64::from(written.existed);
+        state.changed |= written.changed;
 
-        let misfits = cells.map(|cells| cells.misfits).unwrap_or_default();
-        for column in misfits.iter().filter(|column| self.logged_misfits.insert((index, column.to_string())))
-        {
-            tracing::warn!(
-                table = %table.name, %column, %key,
-                "a value does not have the type of its column; correct the value or the column's type (only the first one of each column is logged)"
-            );
+        for column in &written.misfits {
+            if self.logged_misfits.insert((id.table, column.to_string())) {
+                tracing::warn!(
+                    table = %table.name, %column, key = %id.key,
+                    "a value does not have the type of its column; correct the value or the column's type (only the first one of each column is logged)"
+                );
+            }
         }
-        self.count_misfits(index, id, entry, old.is_some(), misfits.len())
+        let name = table.id_of(id.key.as_bytes()).unwrap_or_default();
+        self.count_misfits(id.table, name, &id.entry, written.existed, written.misfits.len())
     }
 
     fn count_misfits(
@@ -280,9 +270,4 @@ impl Writer {
     pub(crate) fn trim_wal(&mut self) {
         self.wal.trim(&self.connection, || self.shared.is_stopping());
     }
-}
-
-/// An id, field or element is text. Only a legacy guest can write one that is not UTF-8, and that one is a blob.
-fn name_value(name: &[u8]) -> ValueRef<'_> {
-    if std::str::from_utf8(name).is_ok() { ValueRef::Text(name) } else { ValueRef::Blob(name) }
 }

@@ -41,6 +41,7 @@ pub use list::{ListPage, Place};
 pub use page::Page;
 pub use rich::read_content;
 use usage::{Cost, Usage};
+pub use written::WriteMark;
 
 use crate::{
     proposals::BrokenSession,

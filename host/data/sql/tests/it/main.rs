@@ -9,4 +9,5 @@ mod property;
 mod queries;
 mod recovery;
 mod search;
+mod turns;
 mod wal;

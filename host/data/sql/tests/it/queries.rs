@@ -196,7 +196,7 @@ fn parameters_keep_their_types_and_allowed_functions_work() {
 }
 
 #[test]
-fn a_query_names_the_tables_that_it_reads_and_is_refused_after_an_uncommitted_write() {
+fn a_query_names_the_tables_that_it_reads() {
     let node = Node::new();
     let cases: [(&str, &[usize]); 8] = [
         ("SELECT 1", &[]),
@@ -210,17 +210,7 @@ fn a_query_names_the_tables_that_it_reads_and_is_refused_after_an_uncommitted_wr
     ];
     for (sql, tables) in cases {
         assert_eq!(query(&node.database, sql, &[]).unwrap().tables, tables, "{sql}");
-        for table in 0..6 {
-            let result =
-                node.database.query(&Query { uncommitted: &[table], ..Query::new(sql, &[]) }, || true);
-            let is_refused =
-                matches!(result, Err(Error::Invalid(message)) if message.contains("commit first"));
-            assert_eq!(is_refused, tables.contains(&table), "{sql}");
-        }
     }
-    let tables_of = |kind, key: &str| Vec::from_iter(node.database.tables_of(kind, key.as_bytes()));
-    assert_eq!(tables_of(numax_crdt::Kind::Map, "comments:a"), [1]);
-    assert!(tables_of(numax_crdt::Kind::Set, "comments:a").is_empty());
 }
 
 #[test]

@@ -1,11 +1,13 @@
 //! Runs a module's SQL queries on another thread, within the CPU quota of the running call.
 
-use super::{Quota, Session, SessionError};
+use super::{Lost, Quota, Session, SessionError};
 use crate::tables::{ModuleTables, Statement};
+use bytes::Bytes;
+use numax_crdt::{Key, Kind};
 use numax_os::process::thread_time;
-use numax_sql::{Answer, Error, MAX_ROWS};
+use numax_replica::Draft;
+use numax_sql::{Answer, Error, MAX_ROWS, View};
 use numax_traces::Span;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -33,7 +35,7 @@ impl Session {
         Ok(answer)
     }
 
-    /// Runs one SELECT statement on what the node has applied.
+    /// Runs one SELECT statement on what the node has applied, and on what the turn has written.
     pub(crate) async fn select(
         &mut self,
         statement: Arc<Statement>,
@@ -58,32 +60,65 @@ impl Session {
         let _arguments = self.hold_bytes(statement.bytes())?;
         self.cpu.check().map_err(|quota| SessionError::Quota(self.out_of_cpu(quota).to_string()))?;
         let tables = self.tables().await?;
-        let written = self.open().await?.draft.written();
-        let uncommitted = written.flat_map(|(kind, key)| tables.database().tables_of(kind, key.as_bytes()));
-        let uncommitted = Vec::from_iter(BTreeSet::from_iter(uncommitted));
-
         let mark = tables.reader().mark();
-        tables.caught_up().await?;
+        let draft = &mut self.open().await?.draft;
+        // This list must be taken before the tables catch up, or a batch that is published in between would be in neither.
+        let undecided = Vec::new();
+        let differs = tables.database().differs_in(&View { draft, undecided: &undecided });
+
         let budget = self.query_budget();
         let caller = Arc::new(());
         let shared = tables.clone();
         let is_awaited = Arc::downgrade(&caller);
-        let run = move || {
+        let run = move |view: Option<&mut View<'_>>| {
             let began = thread_time();
             let keep_going =
                 move || is_awaited.strong_count() > 0 && thread_time().saturating_sub(began) < budget;
-            shared.query(&statement, max_rows, &uncommitted, keep_going)
+            shared.query(&statement, max_rows, view, keep_going)
         };
-        let answer = self.cpu.offload_with(tables.permit(), run).await;
+        let answer = if differs {
+            tables.rebuilt().await?;
+            self.with_view(&tables, undecided, move |view| run(Some(view))).await
+        } else {
+            tables.database().end_lease(self.writer);
+            tables.caught_up().await?;
+            let answer = self.cpu.offload_with(tables.permit(), move || run(None)).await;
+            answer.map_err(|error| SessionError::Unavailable(error.to_string()))
+        };
         // The tables show batches before they are durable. An error can depend on those too.
         self.gate.reach(tables.reader().seen(mark));
-        let answer = answer.map_err(|error| SessionError::Unavailable(error.to_string()))?;
+        let answer = answer?;
         if matches!(answer, Err(Error::Interrupted)) {
             self.grant.exceeded(Quota::Cpu);
         }
         let answer = answer?;
         self.hold_answer(answer.rows.iter().flatten().map(Statement::value_bytes).sum())?;
         Ok(answer)
+    }
+
+    /// Lends the draft to another thread, on which `work` reads the tables as the turn sees them.
+    async fn with_view<T: Send + 'static>(
+        &mut self,
+        tables: &ModuleTables,
+        undecided: Vec<(Kind, Key, Bytes)>,
+        work: impl FnOnce(&mut View<'_>) -> T + Send + 'static,
+    ) -> Result<T, SessionError> {
+        let writer = self.writer;
+        let open = self.open().await?;
+        let mut draft = std::mem::replace(&mut open.draft, Draft::new(open.reader.clone(), writer));
+        // If the draft does not come back, the turn must not commit without it.
+        let lost = self.lost.replace(Lost::Fault);
+        let run = move || {
+            draft.load_inline(true);
+            let result = work(&mut View { draft: &mut draft, undecided: &undecided });
+            draft.load_inline(false);
+            (result, draft)
+        };
+        let done = self.cpu.offload_with(tables.turn_permit(writer), run).await;
+        let (result, draft) = done.map_err(|error| SessionError::Unavailable(error.to_string()))?;
+        self.open().await?.draft = draft;
+        self.lost = lost;
+        Ok(result)
     }
 
     /// The host's own sessions have the node's quota, so a live query is also held to the policy's here.

@@ -3,16 +3,13 @@
 use super::Statement;
 use numax_limits::Permits;
 use numax_metrics::Histogram;
-use numax_replica::{Reader, Replica};
-use numax_sql::{Answer, Database, Error, Query};
+use numax_replica::{Reader, Replica, WriterId};
+use numax_sql::{Answer, CATCH_UP_TIMEOUT, Database, Error, Query, View};
 use parking_lot::Mutex;
 use std::collections::HashSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use tokio::sync::OwnedSemaphorePermit;
-
-/// How long a query waits for the tables to catch up. They need more than milliseconds only for a rebuild.
-const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A module runs one query for each processor, within these bounds. Live queries take at most one of the permits.
 const MIN_QUERIES: usize = 2;
@@ -32,6 +29,7 @@ pub(crate) struct ModuleTables {
     /// These two are shared by all versions of the module.
     permits: Permits,
     query_time: Arc<Histogram>,
+    turn_permits: Permits,
     logged_scans: Mutex<HashSet<blake3::Hash>>,
 }
 
@@ -43,13 +41,22 @@ impl ModuleTables {
         previous: Option<&ModuleTables>,
     ) -> ModuleTables {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
+        let queries = processors.clamp(MIN_QUERIES, MAX_QUERIES);
         let (permits, query_time) = match previous {
             Some(previous) => (previous.permits.clone(), previous.query_time.clone()),
-            None => (Permits::new(processors.clamp(MIN_QUERIES, MAX_QUERIES)), Arc::default()),
+            None => (Permits::new(queries), Arc::default()),
         };
         let module = module.to_owned();
         let reader = replica.reader();
-        ModuleTables { module, database, reader, permits, query_time, logged_scans: Mutex::default() }
+        ModuleTables {
+            module,
+            database,
+            reader,
+            permits,
+            query_time,
+            turn_permits: Permits::new(queries),
+            logged_scans: Mutex::default(),
+        }
     }
 
     pub(crate) fn database(&self) -> &Database {
@@ -67,9 +74,12 @@ impl ModuleTables {
 
     /// Waits until the tables have every batch that the node has applied by now.
     pub(crate) async fn caught_up(&self) -> Result<(), Error> {
-        tokio::time::timeout(CATCH_UP_TIMEOUT, self.database.caught_up()).await.unwrap_or_else(|_| {
-            Err(Error::Unavailable("the SQL tables are catching up or being rebuilt; try again".to_owned()))
-        })
+        within_timeout(self.database.caught_up()).await
+    }
+
+    /// Waits for a rebuild. A query that gets a [`View`] catches up with the latest batches by itself.
+    pub(crate) async fn rebuilt(&self) -> Result<(), Error> {
+        within_timeout(self.database.rebuilt()).await
     }
 
     /// Waits until the module may use another thread for a query.
@@ -77,17 +87,26 @@ impl ModuleTables {
         self.permits.acquire().await
     }
 
-    /// Runs a query of the module's own. It ends when `keep_going` returns false. Blocking.
+    /// The same for a query that gets a [`View`]. A turn with a lease needs no permit, because the turns that wait for it may have
+    /// all of them. They have their own permits, so that other queries do not queue behind them.
+    pub(crate) async fn turn_permit(&self, writer: WriterId) -> Option<OwnedSemaphorePermit> {
+        if self.database.has_lease(writer) { None } else { self.turn_permits.acquire().await }
+    }
+
+    /// Runs a query of the module's own, on the published rows or on a turn's view. It ends when `keep_going` returns false. Blocking.
     pub(crate) fn query(
         &self,
         statement: &Statement,
         max_rows: usize,
-        uncommitted: &[usize],
-        keep_going: impl FnMut() -> bool + Send + 'static,
+        view: Option<&mut View<'_>>,
+        keep_going: impl Fn() -> bool + Clone + Send + 'static,
     ) -> Result<Answer, Error> {
-        let query = Query { max_rows, uncommitted, ..Query::new(&statement.text, &statement.parameters) };
+        let query = Query { max_rows, ..Query::new(&statement.text, &statement.parameters) };
         let began = Instant::now();
-        let answer = self.database.query(&query, keep_going);
+        let answer = match view {
+            Some(view) => self.database.query_in(view, &query, keep_going),
+            None => self.database.query(&query, keep_going),
+        };
         self.query_time.record(began.elapsed());
         answer.inspect(|answer| self.log_scan(&statement.text, answer))
     }
@@ -107,6 +126,10 @@ impl ModuleTables {
             );
         }
     }
+}
+
+async fn within_timeout(wait: impl Future<Output = Result<(), Error>>) -> Result<(), Error> {
+    tokio::time::timeout(CATCH_UP_TIMEOUT, wait).await.unwrap_or_else(|_| Err(Error::catching_up()))
 }
 
 impl std::fmt::Debug for ModuleTables {

@@ -29,21 +29,28 @@ async fn a_query_sees_every_batch_that_the_node_has_applied() {
 }
 
 #[tokio::test]
-async fn an_uncommitted_write_fails_only_the_queries_on_its_table() {
+async fn a_query_sees_the_writes_of_its_turn_until_they_are_rolled_back() {
     let node = Node::new();
+    write_notes(&node, ["old"], "x").await;
     let server =
         serve(&node, module("sql-turn", &format!("{NOTES}[tables.views]\ncounters = 'views:*'"))).await;
-    let [notes, views] = [COUNT, "SELECT value FROM views"].map(|text| json!(["sql.query", text, []]));
-    for (write, count) in
-        [(json!(["maps.set", "note:a", "title", "x"]), 1), (json!(["maps.clear", "note:a", {}]), 0)]
-    {
-        let answers = tell(&server, json!([write, notes, views, ["turn.commit"], notes])).await;
-        assert_fails(&answers[1], "invalid", "commit");
-        assert_eq!((&answers[2], &answers[4]), (&json!([]), &json!([{ "n": count }])));
-    }
-    let answers = tell(&server, json!([["counters.increment", "views:a", 2], views])).await;
-    assert_fails(&answers[1], "invalid", "commit");
-    assert_eq!(tell(&server, json!([views])).await, json!([[{ "value": 2 }]]));
+    let join = "SELECT id, value FROM notes LEFT JOIN views USING (id)";
+    let query = json!(["sql.query", join, []]);
+    let calls = json!([
+        ["maps.set", "note:new", "title", "x"],
+        ["maps.clear", "note:old", {}],
+        ["counters.increment", "views:new", 2],
+        query,
+        ["turn.rollback"],
+        query,
+    ]);
+    let answers = tell(&server, calls).await;
+    assert_eq!(answers[3], json!([{ "id": "new", "value": 2 }]));
+    assert_eq!(answers[5], json!([{ "id": "old", "value": null }]));
+
+    // The draft returns from the query, and is committed.
+    tell(&server, json!([["counters.increment", "views:old", 3], query])).await;
+    assert_eq!(tell(&server, json!([query])).await, json!([[{ "id": "old", "value": 3 }]]));
 }
 
 #[tokio::test]
