@@ -57,6 +57,9 @@ pub struct Options {
     /// How long the faults of each run last.
     #[arg(long = "for", value_name = "TIME", default_value = "20s")]
     duration: String,
+    /// Inject only these faults. An app with a planted bug may then pass, which counts as a failure.
+    #[arg(long, value_name = "LIST")]
+    faults: Option<String>,
     /// How many runs go on at a time.
     #[arg(long, value_name = "N", default_value_t = jobs::DEFAULT_WIDTH, value_parser = clap::value_parser!(u8).range(1..))]
     jobs: u8,
@@ -105,7 +108,7 @@ pub fn run(options: &Options) -> Result<()> {
         for seed in (0..options.seeds).map(|offset| options.first_seed.wrapping_add(offset)) {
             let name = format!("{app} {seed}");
             let scratch = tempfile::Builder::new().prefix("numax-faults-").tempdir()?;
-            jobs.push(job(&name, &numax, &project, seed, &options.duration, scratch.path(), &env));
+            jobs.push(job(&name, &numax, &project, seed, options, scratch.path(), &env));
             runs.push((name, *verdict, scratch));
         }
     }
@@ -198,13 +201,14 @@ fn job(
     numax: &Path,
     project: &Path,
     seed: u64,
-    duration: &str,
+    options: &Options,
     scratch: &Path,
     env: &[(&str, String)],
 ) -> Job {
     let mut chaos = shell::program(numax);
     chaos.current_dir(project).env("TMPDIR", scratch);
-    chaos.args(["chaos", "--json", &format!("--seed={seed}"), &format!("--for={duration}")]);
+    chaos.args(["chaos", "--json", &format!("--seed={seed}"), &format!("--for={}", options.duration)]);
+    chaos.args(options.faults.iter().map(|faults| format!("--faults={faults}")));
     if project.ends_with("login") {
         chaos.arg(LOGIN_SECRET);
     }

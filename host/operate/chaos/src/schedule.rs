@@ -1,6 +1,7 @@
 //! Which fault happens when: a pure function of the seed, the number of nodes, the duration and the kinds of fault.
 //!
 //! Faults never overlap. They come in rounds, and each round has every chosen kind once, in a random order.
+//! [`FaultKind::Destroy`] never ends, so it comes once, after all rounds.
 
 use std::ops::Range;
 use std::str::FromStr;
@@ -19,6 +20,8 @@ const GAP_MS: Range<u64> = 500..1_500;
 const LINK_DELAY_MS: Range<u64> = 100..500;
 /// A short run shortens its faults, but not below this, so that requests still meet them.
 const MIN_LENGTH_MS: u64 = 500;
+/// How long the load goes on after a node is destroyed, at least. The other nodes take its locks over within this time.
+const AFTER_DESTROY: Duration = Duration::from_secs(10);
 
 /// A kind of fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -38,12 +41,22 @@ pub enum FaultKind {
     Duplicate,
     /// Disconnects clients in mid-request.
     Drop,
+    /// Kills a node, and never restarts it.
+    Destroy,
 }
 
 impl FaultKind {
     /// All kinds.
-    pub const ALL: [Self; 7] =
-        [Self::Kill, Self::Pause, Self::Cut, Self::Delay, Self::Lose, Self::Duplicate, Self::Drop];
+    pub const ALL: [Self; 8] = [
+        Self::Kill,
+        Self::Pause,
+        Self::Cut,
+        Self::Delay,
+        Self::Lose,
+        Self::Duplicate,
+        Self::Drop,
+        Self::Destroy,
+    ];
 
     /// Its name in `--faults`.
     #[must_use]
@@ -56,21 +69,30 @@ impl FaultKind {
             Self::Lose => "lose",
             Self::Duplicate => "duplicate",
             Self::Drop => "drop",
+            Self::Destroy => "destroy",
         }
+    }
+
+    /// The fewest nodes with which an app can withstand it, if each write needs `copies` nodes. The nodes that survive
+    /// [`FaultKind::Destroy`] must be a majority, and enough for the copies.
+    #[must_use]
+    pub fn min_nodes(self, copies: usize) -> usize {
+        if self == Self::Destroy { copies.max(2) + 1 } else { 2 }
     }
 
     /// Whether it strikes one node. The other kinds strike requests.
     pub(crate) fn has_node(self) -> bool {
-        matches!(self, Self::Kill | Self::Pause | Self::Cut | Self::Delay)
+        matches!(self, Self::Kill | Self::Pause | Self::Cut | Self::Delay | Self::Destroy)
     }
 
-    /// A round of all kinds takes at most 37 s, so a run of 60 s always has a whole one.
-    fn length_ms(self) -> Range<u64> {
+    /// A round of all kinds takes at most 37 s, so a run of 60 s always has a whole one. `None` for a fault that never ends.
+    fn length_ms(self) -> Option<Range<u64>> {
         match self {
-            Self::Cut => 4_000..7_000,
-            Self::Kill | Self::Delay => 2_000..4_000,
-            Self::Pause => 1_000..3_000,
-            Self::Lose | Self::Duplicate | Self::Drop => 1_500..2_800,
+            Self::Cut => Some(4_000..7_000),
+            Self::Kill | Self::Delay => Some(2_000..4_000),
+            Self::Pause => Some(1_000..3_000),
+            Self::Lose | Self::Duplicate | Self::Drop => Some(1_500..2_800),
+            Self::Destroy => None,
         }
     }
 }
@@ -94,20 +116,42 @@ pub(crate) struct Fault {
     /// The one-way delay, for [`FaultKind::Delay`].
     pub delay: Duration,
     pub start: Duration,
+    /// For [`FaultKind::Destroy`], the time until healing.
     pub length: Duration,
 }
 
 /// The faults of a run, in order. The order of `kinds` and repeats in it make no difference.
 pub(crate) fn schedule(seed: u64, nodes: usize, duration: Duration, kinds: &[FaultKind]) -> Vec<Fault> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let mut kinds = Vec::from_iter(FaultKind::ALL.into_iter().filter(|kind| kinds.contains(kind)));
     let end = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
-    let mut now = QUIET_START_MS.min(end / 5);
+    let quiet = QUIET_START_MS.min(end / 5);
+    let mut faults = rounds(&mut rng, nodes, quiet..end, kinds);
+    if kinds.contains(&FaultKind::Destroy) && end > 0 {
+        let start = faults.last().map_or(Duration::from_millis(quiet), |last| last.start + last.length);
+        faults.push(Fault {
+            kind: FaultKind::Destroy,
+            node: rng.random_range(0..nodes.max(1)),
+            delay: Duration::ZERO,
+            start,
+            length: duration.saturating_sub(start).max(AFTER_DESTROY),
+        });
+    }
+    faults
+}
+
+/// The faults that end. They fill `time_ms`.
+fn rounds(rng: &mut ChaCha8Rng, nodes: usize, time_ms: Range<u64>, kinds: &[FaultKind]) -> Vec<Fault> {
+    let chosen = FaultKind::ALL.into_iter().filter(|kind| kinds.contains(kind));
+    let mut kinds = Vec::from_iter(chosen.filter_map(|kind| Some((kind, kind.length_ms()?))));
+    let end = time_ms.end;
+    let mut now = time_ms.start;
     let mut faults = Vec::new();
     while !kinds.is_empty() {
-        kinds.shuffle(&mut rng);
-        let draw = |&kind: &FaultKind| (kind, rng.random_range(kind.length_ms()), rng.random_range(GAP_MS));
-        let round = Vec::from_iter(kinds.iter().map(draw));
+        kinds.shuffle(rng);
+        let draw = |(kind, lengths): (FaultKind, Range<u64>)| {
+            (kind, rng.random_range(lengths), rng.random_range(GAP_MS))
+        };
+        let round = Vec::from_iter(kinds.iter().cloned().map(draw));
         // In a short run, the first round shrinks in all that exceeds the least lengths. Later rounds are cut off at the end.
         let needed: u64 = round.iter().map(|(_, length, gap)| length - MIN_LENGTH_MS + gap).sum();
         let spare = end.saturating_sub(now + MIN_LENGTH_MS * round.len() as u64);
@@ -168,8 +212,32 @@ mod tests {
                 assert!(fault.start >= free && fault.node < 5, "seed {seed}: {faults:?}");
                 free = fault.start + fault.length;
             }
-            assert!(!faults.is_empty() && free <= duration, "seed {seed}: {faults:?}");
+            assert!(faults.len() > 1 && free <= duration + AFTER_DESTROY, "seed {seed}: {faults:?}");
         }
+    }
+
+    #[test]
+    fn one_node_is_destroyed_after_the_other_faults_and_does_not_change_them() {
+        let others = Vec::from_iter(FaultKind::ALL.into_iter().filter(|kind| *kind != FaultKind::Destroy));
+        for seed in 0..100 {
+            let mut faults = schedule(seed, 3, MINUTE, &FaultKind::ALL);
+            let last = faults.pop().unwrap();
+            assert_eq!(last.kind, FaultKind::Destroy);
+            assert!(last.start <= MINUTE && last.length >= AFTER_DESTROY, "seed {seed}: {last:?}");
+            assert_eq!(faults, schedule(seed, 3, MINUTE, &others));
+        }
+    }
+
+    #[test]
+    fn without_other_faults_a_node_is_destroyed_after_the_quiet_start() {
+        let [fault] = schedule(1, 3, MINUTE, &[FaultKind::Destroy])[..] else { panic!("one fault") };
+        assert_eq!([fault.start, fault.length], [2, 58].map(Duration::from_secs));
+    }
+
+    #[test]
+    fn the_survivors_must_be_a_majority_and_enough_for_the_copies() {
+        assert_eq!([1, 2, 3].map(|copies| FaultKind::Destroy.min_nodes(copies)), [3, 3, 4]);
+        assert_eq!(FaultKind::Kill.min_nodes(3), 2);
     }
 
     #[test]

@@ -74,6 +74,29 @@ func main() {
 	onhttp.Handle(mux)
 }
 "#;
+/// Every request holds one name for 200 ms. It spins, because a sleep would end the turn.
+const LOCKS_APP: &str = r#"package main
+
+import (
+	"net/http"
+	"time"
+
+	"numax.dev/sdk"
+	"numax.dev/sdk/onhttp"
+	"numax.dev/sdk/turn"
+)
+
+func main() {
+	onhttp.Handle(onhttp.Func(func(*http.Request) (any, error) {
+		if err := turn.Lock("seats"); err != nil {
+			return nil, err
+		}
+		for began := time.Now(); time.Since(began) < 200*time.Millisecond; {
+		}
+		return "sold", numax.Counter("count:seats").Increment(1)
+	}))
+}
+"#;
 const POLICY: &str = "version = 1\n[capabilities]\ncounters = ['count:*']\nnetwork.serve = true\ntime = true\nrandom = true\n\
     [tables.counts]\ncounters = 'count:*'\n";
 const ADDED_TWICE: &str = "added_twice = 'SELECT id, value FROM counts WHERE value > 1'";
@@ -239,6 +262,20 @@ fn an_app_passes_the_faults_that_it_withstands() {
 }
 
 #[test]
+fn an_app_with_a_busy_lock_passes_without_a_destroyed_holder() {
+    let Some(app) = App::new("") else { return };
+    fs::write(app.path("shop/main.go"), LOCKS_APP).unwrap();
+    fs::write(app.path("shop/policy.toml"), POLICY.replace("time = true", "time = true\nlocks = true"))
+        .unwrap();
+    let out = app.run("--for 1s --faults destroy --json", LOAD).expect(0, &["destroyed", "\nhealing"]).out;
+    let report: Value = serde_json::from_str(&out).unwrap();
+    let [fault] = &report["faults"].as_array().unwrap()[..] else { panic!("{out}") };
+    assert!(fault["kind"] == "destroy" && fault["end_ms"].is_null(), "{out}");
+    assert!(report["equal_rows"].as_u64() > Some(0), "{out}");
+    app.assert_nothing_left();
+}
+
+#[test]
 fn bad_input_is_refused_before_any_node_starts() {
     let Some(app) = App::new("") else { return };
     let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -247,12 +284,15 @@ fn bad_input_is_refused_before_any_node_starts() {
         ("--faults cut,flood", &["'flood'", "kill, pause, cut"][..]),
         ("--for 0s", &["from 1s"]),
         ("--nodes 1", &["2..=9"]),
+        ("--nodes 2 --faults destroy", &["`destroy`", "--nodes 3"]),
         ("--http 0.0.0.0:0", &["loopback"]),
         (&in_use, &["cannot listen", "--http"]),
         ("-- no-such-load-tool", &["`no-such-load-tool` does not exist"]),
     ] {
         app.run(flags, "").expect(2, words);
     }
+    app.set_checks("[storage]\ncopies = 3");
+    app.run("--faults destroy", LOAD).expect(2, &["`copies`", "--nodes 4"]);
     app.set_checks("[checks]\nwipe = 'DELETE FROM counts'");
     app.run("--for 1s", LOAD).expect(2, &["checks.wipe", "SELECT", "shop/policy.toml:10"]);
     app.set_checks("");

@@ -45,6 +45,7 @@ struct Node {
     /// Set from the end of a start until the node is killed.
     client: RefCell<Option<Client>>,
     is_paused: Cell<bool>,
+    is_destroyed: Cell<bool>,
     /// How often it was killed or paused.
     disturbances: Cell<u64>,
     /// The bytes of its log that [`Cluster::new_log_lines`] has returned.
@@ -85,6 +86,11 @@ impl Cluster {
     #[must_use]
     pub fn indexes(&self) -> std::ops::Range<usize> {
         0..self.nodes.len()
+    }
+
+    /// The numbers of the nodes that have not been destroyed.
+    pub(crate) fn survivors(&self) -> impl Iterator<Item = usize> {
+        self.indexes().filter(|index| !self.nodes[*index].is_destroyed.get())
     }
 
     /// Starts a node or restarts a killed one, and returns its HTTP address when its module runs.
@@ -166,6 +172,12 @@ impl Cluster {
         node.client.take();
         node.process.take();
         self.relay.attach(index, None);
+    }
+
+    /// Kills a node that will not start again. The others recover without it, but it stays a voter.
+    pub(crate) fn destroy(&self, index: usize) {
+        self.kill(index);
+        self.nodes[index].is_destroyed.set(true);
     }
 
     /// Suspends a node, or lets it continue.

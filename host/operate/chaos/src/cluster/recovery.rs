@@ -1,4 +1,5 @@
 //! Waits until a cluster works again: every node is ready, votes, has the others' writes, and can compare its rows with them.
+//! A destroyed node is left out, once the others have declared it dead.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -10,7 +11,8 @@ use tokio::time::{sleep, timeout};
 
 use super::{Cluster, node_name};
 
-/// A silent link is closed after 15 s and dialled again within 3 s. The rest is for a busy machine.
+/// A silent link is closed after 15 s and dialled again within 3 s. A node is declared dead within 36 s. The rest is for a
+/// busy machine.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY: Duration = Duration::from_millis(200);
 
@@ -18,8 +20,8 @@ const RETRY: Duration = Duration::from_millis(200);
 type Vector = BTreeMap<String, u64>;
 
 impl Cluster {
-    /// Waits until every node has the writes that any node had at the start of the wait. Returns each node's comparison
-    /// of its rows with all other nodes.
+    /// Waits until every node has the writes that any node had at the start of the wait. Returns each surviving node's
+    /// comparison of its rows with the others.
     ///
     /// # Errors
     /// What was still missing at the time limit.
@@ -41,11 +43,13 @@ impl Cluster {
 
     /// The target is fixed once, because an app with timers never stops writing.
     async fn try_recovered(&self, target: &mut Option<Vector>) -> Result<Vec<Convergence>, String> {
+        let survivors = Vec::from_iter(self.survivors().map(node_name));
         let mut nodes = Vec::new();
-        for index in self.indexes() {
+        for index in self.survivors() {
             let name = node_name(index);
             let client = self.client(index).ok_or_else(|| format!("{name} is down"))?;
-            let vector = ready_vector(&client).await.map_err(|reason| format!("{name} {reason}"))?;
+            let vector =
+                ready_vector(&client, &survivors).await.map_err(|reason| format!("{name} {reason}"))?;
             nodes.push((name, client, vector));
         }
         let target = target.get_or_insert_with(|| {
@@ -73,15 +77,21 @@ impl Cluster {
     }
 }
 
-/// The version vector of a node that is ready and reaches all voters.
-async fn ready_vector(client: &Client) -> Result<Vector, String> {
+/// The version vector of a node that is ready, gets the votes of the survivors, and has declared any other node dead.
+async fn ready_vector(client: &Client, survivors: &[String]) -> Result<Vector, String> {
     let status: Value = client.fetch(&["node"], ()).await.map_err(no_answer)?;
     if status["state"] != "ready" {
         return Err(format!("has the state {}", status["state"]));
     }
-    if let Some(voter) = status["voters"].as_array().into_iter().flatten().find(|it| it["state"] != "voting")
-    {
+    let survives = |node: &Value| survivors.iter().any(|name| node["name"] == name.as_str());
+    let mut voters = status["voters"].as_array().into_iter().flatten();
+    if let Some(voter) = voters.find(|voter| survives(voter) && voter["state"] != "voting") {
         return Err(format!("sees the voter {} as {}", voter["name"], voter["state"]));
+    }
+    // The jobs and timers of a destroyed node move to other nodes only once it is declared dead.
+    let peers: Vec<Value> = client.fetch(&["peers"], ()).await.map_err(no_answer)?;
+    if let Some(peer) = peers.iter().find(|peer| !survives(peer) && peer["state"] != "dead") {
+        return Err(format!("sees the destroyed {} as {}", peer["name"], peer["state"]));
     }
     let cluster: ClusterFacts = client.fetch(&["cluster"], ()).await.map_err(no_answer)?;
     let own = cluster.nodes.into_iter().find(|node| node.is_self);

@@ -45,6 +45,8 @@ pub enum FailureKind {
     Command,
     /// The nodes have different rows after healing.
     NodesDiffer,
+    /// A name stays locked after healing.
+    Locked,
     /// The project, the command or a node could not be started.
     Setup,
     /// A check is slow or has an error.
@@ -64,9 +66,13 @@ pub enum FailureKind {
 impl FailureKind {
     pub(crate) fn outcome(self) -> Outcome {
         match self {
-            Self::Check | Self::Trap | Self::Exception | Self::Job | Self::Command | Self::NodesDiffer => {
-                Outcome::Failed
-            }
+            Self::Check
+            | Self::Trap
+            | Self::Exception
+            | Self::Job
+            | Self::Command
+            | Self::NodesDiffer
+            | Self::Locked => Outcome::Failed,
             _ => Outcome::NotTested,
         }
     }
@@ -126,7 +132,7 @@ pub(crate) struct Injected {
     pub node: Option<String>,
     pub delay_ms: Option<u64>,
     pub start_ms: u64,
-    /// `None` if the test ended during the fault.
+    /// `None` if the test ended during the fault, as it always does for a destroyed node.
     pub end_ms: Option<u64>,
     /// The requests that it struck. For the fault of a node, all requests and WebSockets that were open during it.
     pub requests: u64,
@@ -143,6 +149,7 @@ impl Injected {
             FaultKind::Lose => "responses lost".to_owned(),
             FaultKind::Duplicate => "requests sent twice".to_owned(),
             FaultKind::Drop => "clients dropped".to_owned(),
+            FaultKind::Destroy => format!("{node} destroyed"),
         }
     }
 }
@@ -220,7 +227,7 @@ pub struct Report {
     pub(crate) checks: Checks,
     /// `None` for a module without queues.
     pub(crate) jobs: Option<Jobs>,
-    /// The number of rows in which the nodes compared equal after healing.
+    /// The number of rows in which the surviving nodes compared equal after healing.
     pub(crate) equal_rows: Option<u64>,
     /// What limits the meaning of the result.
     pub(crate) notes: Vec<String>,

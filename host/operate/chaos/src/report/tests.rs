@@ -55,6 +55,32 @@ Nodes     equal after healing, in 900 rows
 }
 
 #[test]
+fn a_destroyed_node_is_named_and_its_data_is_not_offered() {
+    let destroy = |mut report: Report| {
+        let node = Some("node-1".to_owned());
+        let last = report.faults[1].clone();
+        report.faults.push(Injected {
+            kind: FaultKind::Destroy,
+            node,
+            start_ms: 12_000,
+            end_ms: None,
+            ..last
+        });
+        report.text(80)
+    };
+    let text = destroy(passed());
+    assert!(
+        text.contains("lose×1, destroy×1\n") && text.contains("900 rows; node-1 stayed dead\n"),
+        "{text}"
+    );
+    let text = destroy(failed(Failure::new(FailureKind::Command, "it failed")));
+    assert!(
+        text.contains("12.0 s to the end  node-1 destroyed\n") && text.contains("data of node-2:"),
+        "{text}"
+    );
+}
+
+#[test]
 fn a_module_with_queues_gets_a_line_on_its_jobs() {
     let jobs = Some(Jobs { finished: 1_200, retries: 1, left: 3, failed: 0 });
     let text = Report { jobs, ..passed() }.text(80);

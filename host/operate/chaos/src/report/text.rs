@@ -86,7 +86,8 @@ impl Report {
     /// Commands that read a stopped node's data.
     fn read_commands(&self, folder: &Path, page: &mut Page) {
         let failure = self.failure.as_ref();
-        let node = failure.and_then(|failure| failure.node.as_deref()).unwrap_or("node-1");
+        let survivor = if self.destroyed() == Some("node-1") { "node-2" } else { "node-1" };
+        let node = failure.and_then(|failure| failure.node.as_deref()).unwrap_or(survivor);
         let data = shell_word(&folder.join(node).display().to_string());
         page.heading(&format!("To read the data of {node}:"));
         page.text += &format!("  numax keys --data {}\n", printable(&data));
@@ -94,6 +95,11 @@ impl Report {
             let command = format!("numax get --data {data} -- {}", shell_word(&history.key));
             page.text += &format!("  {}\n", printable(&command));
         }
+    }
+
+    /// The name of the node that was destroyed.
+    fn destroyed(&self) -> Option<&str> {
+        self.faults.iter().find(|fault| fault.kind == FaultKind::Destroy)?.node.as_deref()
     }
 
     fn verdict(&self) -> String {
@@ -228,7 +234,9 @@ impl Report {
             page.total("Jobs", &format!("{finished} finished, {left} left, {failed} failed; {retries}"));
         }
         if let Some(rows) = self.equal_rows {
-            page.total("Nodes", &format!("equal after healing, in {}", counted(rows, "row", "rows")));
+            let rows = counted(rows, "row", "rows");
+            let without = self.destroyed().map(|node| format!("; {node} stayed dead")).unwrap_or_default();
+            page.total("Nodes", &format!("equal after healing, in {rows}{without}"));
         }
     }
 }

@@ -9,7 +9,7 @@ use numax_api_types::{CheckOutcome, CheckResult, ChecksQuery, ModuleFacts};
 use tokio::time::{sleep, timeout};
 
 use super::exceptions::LOG_DELAY;
-use super::{Test, history};
+use super::{REPORT_BUG, Test, history};
 use crate::cluster::node_name;
 use crate::report::{Failure, FailureKind};
 
@@ -89,7 +89,7 @@ impl Test<'_> {
         failure
     }
 
-    /// Compares the nodes, and runs all checks on each. Nothing may be skipped here.
+    /// Compares the surviving nodes, and runs all checks on each. Nothing may be skipped here.
     pub(super) async fn final_checks(&self) -> Result<(), Failure> {
         let began = Instant::now();
         let mut compared = self.compare().await?;
@@ -108,7 +108,7 @@ impl Test<'_> {
                 .push(format!("the app kept writing, so the comparison skipped {skipped}."));
         }
         let converged = Instant::now();
-        for node in self.cluster.indexes() {
+        for node in self.cluster.survivors() {
             while let Some(reason) = self.final_round(node, converged).await? {
                 if converged.elapsed() > UNAVAILABLE_TIMEOUT {
                     let message =
@@ -141,17 +141,18 @@ impl Test<'_> {
         }
     }
 
-    /// Returns the numbers of equal and of skipped rows.
-    async fn compare(&self) -> Result<(u64, u64), Failure> {
+    /// Waits until the cluster has recovered, and returns the numbers of equal and of skipped rows.
+    pub(super) async fn compare(&self) -> Result<(u64, u64), Failure> {
         let found = self.cluster.recover().await.map_err(|why| Failure::new(FailureKind::Cluster, why))?;
-        if let Some(node) = found.iter().position(|found| found.differing_values() > 0) {
+        let mut by_node = self.cluster.survivors().zip(&found);
+        if let Some((node, found)) = by_node.find(|(_, found)| found.differing_values() > 0) {
             return Err(Failure::new(
                 FailureKind::NodesDiffer,
                 "the nodes have different rows after healing",
             )
             .on(node)
-            .output(&found[node].to_string())
-            .hint("An app cannot cause this. Please report it as a bug in numax, with the kept folder."));
+            .output(&found.to_string())
+            .hint(REPORT_BUG));
         }
         let comparisons = || found.iter().filter_map(|found: &Convergence| found.last.as_ref());
         let rows = comparisons().map(|last| last.rows).min().unwrap_or(0);

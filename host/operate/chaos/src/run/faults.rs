@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use numax_policy::Capability;
 use numax_relay::Links;
 use tokio::time::{sleep, sleep_until, timeout};
 
@@ -12,10 +13,21 @@ use crate::schedule::{Fault, FaultKind, schedule};
 
 /// How long the fault of a node waits for that node to be in the middle of a write.
 const AIM_TIMEOUT: Duration = Duration::from_millis(700);
+/// The same before a node is destroyed. That happens only once, so it should not miss.
+const DESTROY_AIM_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time after recovery for retries that were waiting, such as those of an open vote.
 const GRACE: Duration = Duration::from_secs(1);
 /// How long a test without a command waits for a request after healing.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// What a node should be doing when a fault strikes it.
+#[derive(Clone, Copy)]
+enum Moment {
+    /// It handles a request that may write.
+    Writing,
+    /// It holds a cluster lock.
+    Holding,
+}
 
 impl Test<'_> {
     pub(super) async fn inject_faults(&self) -> Result<(), Failure> {
@@ -37,10 +49,16 @@ impl Test<'_> {
         }
         for fault in faults {
             sleep_until((origin + fault.start).into()).await;
+            if fault.kind == FaultKind::Destroy && self.phase.get() == Phase::Faults {
+                // The node's writes during earlier faults may show a bug, and must not be lost with it.
+                self.enter(Phase::CatchingUp);
+                self.compare().await?;
+            }
             self.inject(fault).await?;
         }
         self.enter(Phase::Healing);
         self.cluster.recover().await.map_err(|why| Failure::new(FailureKind::Cluster, why))?;
+        self.await_free_names().await?;
         sleep(GRACE).await;
         self.successes_at_healing.set(self.proxy.requests().module_successes);
         self.enter(Phase::Healed);
@@ -51,11 +69,16 @@ impl Test<'_> {
         Ok(())
     }
 
-    /// Begins a fault, lets it last, and ends it.
+    /// Begins a fault, lets it last, and ends it if it has an end.
     async fn inject(&self, fault: Fault) -> Result<(), Failure> {
         let Fault { kind, node, delay, length, .. } = fault;
         if matches!(kind, FaultKind::Kill | FaultKind::Pause | FaultKind::Cut) {
-            self.aim(node, length).await?;
+            self.aim(node, Moment::Writing, AIM_TIMEOUT.min(length / 2)).await?;
+        } else if kind == FaultKind::Destroy {
+            let has_locks = self.options.policy.allows(Capability::Locks, "");
+            self.aim(node, if has_locks { Moment::Holding } else { Moment::Writing }, DESTROY_AIM_TIMEOUT)
+                .await?;
+            self.deadline.set(Some(Instant::now() + length));
         }
         self.enter(Phase::Faults);
         self.report.borrow_mut().faults.push(Injected {
@@ -82,6 +105,9 @@ impl Test<'_> {
             Instant::now() >= end
         })
         .await;
+        if kind == FaultKind::Destroy {
+            return Ok(());
+        }
         self.set_fault(fault, false).await?;
         count_requests();
         if let Some(fault) = self.report.borrow_mut().faults.last_mut() {
@@ -97,6 +123,10 @@ impl Test<'_> {
                 self.proxy.attach(node, None);
             }
             FaultKind::Kill => self.start_node(node, FailureKind::Cluster).await?,
+            FaultKind::Destroy => {
+                self.cluster.destroy(node);
+                self.proxy.attach(node, None);
+            }
             FaultKind::Pause => {
                 let result = self.cluster.set_paused(node, is_on);
                 result.map_err(|why| self.node_failure(FailureKind::Cluster, node, why))?;
@@ -111,14 +141,18 @@ impl Test<'_> {
         Ok(())
     }
 
-    /// Waits for a random moment at which the node handles a write, because a fault between requests finds fewer bugs.
-    async fn aim(&self, node: usize, length: Duration) -> Result<(), Failure> {
-        let end = Instant::now() + AIM_TIMEOUT.min(length / 2);
+    /// Waits for a random moment of this kind, because a fault between requests finds fewer bugs.
+    async fn aim(&self, node: usize, moment: Moment, limit: Duration) -> Result<(), Failure> {
+        let end = Instant::now() + limit;
         loop {
             sleep(Duration::from_millis(rand::random_range(1..30))).await;
             // A killed node forgets its traps.
             self.check_module(node).await?;
-            if self.proxy.is_writing(node) || Instant::now() >= end {
+            let has_come = match moment {
+                Moment::Writing => self.proxy.is_writing(node),
+                Moment::Holding => self.is_holding(node).await?,
+            };
+            if has_come || Instant::now() >= end {
                 return Ok(());
             }
         }

@@ -32,18 +32,18 @@ impl Test<'_> {
 
     /// Fails if a job will not run again. One node is enough, because all have the same rows by now.
     pub(super) async fn check_jobs(&self) -> Result<(), Failure> {
-        const NODE: usize = 0;
+        let node = self.cluster.survivors().next().unwrap_or_default();
         let silent =
-            || Failure::new(FailureKind::Cluster, format!("{} does not list its jobs", node_name(NODE)));
-        let client = self.cluster.client(NODE).ok_or_else(silent)?;
-        let queues = self.count_jobs(NODE, &client).await.ok_or_else(silent)?;
+            || Failure::new(FailureKind::Cluster, format!("{} does not list its jobs", node_name(node)));
+        let client = self.cluster.client(node).ok_or_else(silent)?;
+        let queues = self.count_jobs(node, &client).await.ok_or_else(silent)?;
         let Some(queue) = queues.iter().find(|queue| queue.failed > 0) else { return Ok(()) };
         let query = JobQuery { state: Some(JobState::Failed), cursor: None, limit: Some(3) };
         let jobs = client.jobs(queue, &query).await.unwrap_or_default().jobs;
         let errors = Vec::from_iter(jobs.into_iter().filter_map(|job| job.error));
         let message =
             format!("{} failed in {}", counted(queue.failed, "job has", "jobs have"), queue.subject());
-        Err(Failure::new(FailureKind::Job, message).on(NODE).output(&errors.join("\n")))
+        Err(Failure::new(FailureKind::Job, message).on(node).output(&errors.join("\n")))
     }
 
     /// Shows why attempts were retried, because a handler that always throws does not run out of attempts within a test.

@@ -9,6 +9,7 @@ mod exceptions;
 mod faults;
 mod history;
 mod jobs;
+mod locks;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,10 +30,13 @@ use tokio::time::{sleep, timeout};
 
 use crate::cluster::{Cluster, NodeProgram};
 use crate::proxy::Proxy;
-use crate::report::{Failure, FailureKind, Outcome, Report};
+use crate::report::{Failure, FailureKind, Injected, Outcome, Report};
 use crate::schedule::FaultKind;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
+/// The hint for a failure that is not the app's fault.
+const REPORT_BUG: &str =
+    "An app cannot cause this. Please report it as a bug in numax, with the kept folder.";
 
 /// What to test, and how.
 #[derive(Debug)]
@@ -49,11 +53,11 @@ pub struct Options {
     pub files: Option<PathBuf>,
     /// The number of nodes, at least 2.
     pub nodes: usize,
-    /// The time from the start of the load to healing.
+    /// The time from the start of the load to healing. [`FaultKind::Destroy`] can add to it.
     pub duration: Duration,
     /// Decides the schedule of faults.
     pub seed: u64,
-    /// The kinds of fault to inject.
+    /// The kinds of fault to inject. Each needs its [`FaultKind::min_nodes`].
     pub faults: Vec<FaultKind>,
     /// The program that sends requests, and its arguments. If it is empty, the test waits for a person to send some.
     pub command: Vec<OsString>,
@@ -81,7 +85,9 @@ enum Phase {
     Quiet,
     /// From the start of the first fault to the end of the last.
     Faults,
-    /// The cluster is recovering.
+    /// The cluster is recovering, so that a node can be destroyed. The load goes on.
+    CatchingUp,
+    /// The cluster is recovering from the last fault.
     Healing,
     /// The cluster has recovered, and the command runs once more.
     Healed,
@@ -260,13 +266,15 @@ impl<'a> Test<'a> {
 
     fn progress(&self) -> Progress {
         let report = self.report.borrow();
-        let fault = report.faults.last().filter(|fault| fault.end_ms.is_none());
+        let is_active = |fault: &&Injected| fault.end_ms.is_none() && self.phase.get() == Phase::Faults;
+        let fault = report.faults.last().filter(is_active);
         let activity = match self.phase.get() {
             Phase::Starting => "starting the nodes",
             Phase::Quiet if self.deadline.get().is_some() => "no fault",
             Phase::Quiet if self.options.command.is_empty() => "waiting for your first request to the module",
             Phase::Quiet => "waiting for the command's first run to end",
             Phase::Faults => "no fault",
+            Phase::CatchingUp => "waiting for the nodes to catch up",
             Phase::Healing => "healing",
             Phase::Healed if self.options.command.is_empty() => "healed; waiting for one more request",
             Phase::Healed => "running the command after healing",

@@ -18,12 +18,13 @@ Faults:
   lose       Lose responses after the node has handled their requests
   duplicate  Send requests twice, to different nodes
   drop       Disconnect clients in mid-request
+  destroy    Kill a node for the rest of the run; it comes last, and adds 10 s
 
 Exit codes:
   0    Passed
   1    The app failed: a check returned rows, the module trapped or threw, the
-       nodes differ, or COMMAND failed before the first fault or after healing.
-       The data and the logs are kept.
+       nodes differ, a name stayed locked, or COMMAND failed before the first
+       fault or after healing. The data and the logs are kept.
   2    Could not test, such as without a successful request or rows to check
   130  Interrupted (143 for SIGTERM)
 
@@ -47,7 +48,7 @@ pub(crate) struct ChaosArgs {
     /// Seed of the schedule of faults [default: a random one]
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
-    /// Comma-separated faults to inject [default: all]
+    /// Comma-separated faults to inject [default: all for which there are enough nodes]
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
     pub faults: Vec<FaultKind>,
     /// Set an environment variable for the module, if its policy grants it (repeatable)
@@ -78,6 +79,22 @@ fn duration(text: &str) -> Result<Duration, String> {
 fn loopback(text: &str) -> Result<SocketAddr, String> {
     let address = text.parse().ok().filter(|address: &SocketAddr| address.ip().is_loopback());
     address.ok_or_else(|| "write a loopback address, such as 127.0.0.1:8080".to_owned())
+}
+
+/// The faults to inject, if each write needs `copies` nodes.
+pub(super) fn faults(args: &ChaosArgs, copies: usize) -> Result<Vec<FaultKind>, String> {
+    let fits = |kind: &FaultKind| kind.min_nodes(copies) <= usize::from(args.nodes);
+    if args.faults.is_empty() {
+        return Ok(FaultKind::ALL.into_iter().filter(fits).collect());
+    }
+    match args.faults.iter().find(|kind| !fits(kind)) {
+        None => Ok(args.faults.clone()),
+        Some(kind) => Err(format!(
+            "the fault `{}` must leave a majority of the nodes, and enough for the app's `copies`; use --nodes {} or more",
+            kind.name(),
+            kind.min_nodes(copies)
+        )),
+    }
 }
 
 /// This process's command line for a shell, with `--seed` added if it was not given.

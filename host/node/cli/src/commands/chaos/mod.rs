@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use numax_builder::Project;
 use numax_chaos::cluster::NodeProgram;
-use numax_chaos::{FailureKind, FaultKind, Options, Outcome, Report};
+use numax_chaos::{FailureKind, Options, Outcome, Report};
 use numax_os::children::Group;
 use numax_os::signals::{Listener, Signal};
 use numax_policy::Policy;
@@ -93,6 +93,8 @@ async fn test(args: &ChaosArgs, signal_status: &Cell<u8>) -> Result<Report, Fail
     for warning in warnings.map_err(Failure::policy)? {
         say(&format!("warning: {warning}"));
     }
+    let copies = policy.copies().unwrap_or(config.copies.value).enough();
+    let faults = args::faults(args, copies).map_err(Failure::usage)?;
     let mut arguments = vec![
         OsString::from("chaos-node"),
         std::path::absolute(&project.dir).map_err(Failure::failed)?.into(),
@@ -108,7 +110,7 @@ async fn test(args: &ChaosArgs, signal_status: &Cell<u8>) -> Result<Report, Fail
         nodes: args.nodes.into(),
         duration: args.duration,
         seed,
-        faults: if args.faults.is_empty() { FaultKind::ALL.to_vec() } else { args.faults.clone() },
+        faults,
         command: args.command.clone(),
         command_timeout: args.timeout.unwrap_or(args.duration.max(MIN_COMMAND_TIMEOUT)),
         repeat: args::repeat(args, seed),
