@@ -63,6 +63,18 @@ impl Drill {
         Ok(())
     }
 
+    /// Waits until no running node lists a hold.
+    pub(super) fn await_free_names(&mut self) -> Result<()> {
+        for node in self.cluster.running() {
+            let is_empty = format!("numax locks --json --node {node} | grep -qxF '[]'");
+            self.cluster
+                .script
+                .wait_until(&is_empty)
+                .with_context(|| format!("a name stays locked on {node}"))?;
+        }
+        Ok(())
+    }
+
     /// Fails if the node lists a hold.
     pub(super) fn check_no_holds(&mut self, node: Node) -> Result<()> {
         let holds = self.cluster.script.query_json(&format!("numax locks --json --node {node}"))?;

@@ -9,33 +9,29 @@ use numax_harness::Process;
 
 const HELD: &str = NAMES[0];
 
-/// A node is killed during a hold. The name stays locked until the operator restarts the node, retires it or releases the name.
+/// A node is killed during a hold. While a majority of the voters runs, the name must become free without an operator.
+/// Otherwise it must stay locked until there is a majority again. The node is then restarted or replaced.
 pub fn kill_holder(drill: &mut Drill) -> Result<()> {
     let (holder, client) = start_hold(drill)?;
     let peer = drill.pick_peer(holder)?;
     drill.cluster.kill(holder)?;
     drop(client);
-    drill.cluster.wait_for_status(peer, &format!("{} is down or cut off, so ", holder.name))?;
-    ensure!(!drill.increment(&[peer], HELD)?, "{peer} has locked {HELD} while its holder was down");
     let voters = &drill.cluster.voters;
     let has_majority = !voters.contains(&holder.name) || voters.len() > 2;
-    let release = format!("numax locks release {HELD} --yes --node {peer}");
-    match drill.random.up_to(2) {
-        0 => {
-            drill.cluster.members.remove(&holder);
-            drill.run_command(&format!("rm -r {holder}"))?;
-            members::retire_lost(drill, holder)?;
-            return members::add_named(drill, holder.name);
+    if has_majority {
+        // A takeover needs no turn that waits for the name.
+        if drill.one_in(2) {
+            drill.await_free_names()?;
         }
-        1 if has_majority => {
-            drill.run_command(&release)?;
-            drill.require_locks()?;
-        }
-        1 => {
-            let outcome = drill.cluster.script.attempt(&release)?;
-            ensure!(!outcome.succeeded, "`locks release` has succeeded without a majority");
-        }
-        _ => {}
+        drill.require_locks()?;
+    } else {
+        ensure!(!drill.increment(&[peer], HELD)?, "{peer} has locked {HELD} without a majority");
+    }
+    if drill.one_in(3) {
+        drill.cluster.members.remove(&holder);
+        drill.run_command(&format!("rm -r {holder}"))?;
+        members::retire_lost(drill, holder)?;
+        return members::add_named(drill, holder.name);
     }
     drill.cluster.start(holder)
 }
