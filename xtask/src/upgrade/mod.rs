@@ -5,6 +5,7 @@ mod claims;
 mod documents;
 mod history;
 mod jobs;
+mod locked_writes;
 mod locks;
 
 use crate::{lan, setup, shell};
@@ -53,6 +54,7 @@ fn upgrade(programs: [&Path; 2], guest: &Path) -> Result<()> {
     app_data::run(programs, guest, home.path())?;
     claims::run(programs, guest, home.path())?;
     locks::run(programs, home.path())?;
+    locked_writes::run(programs, home.path())?;
     jobs::run(programs, home.path())?;
     in_turn(programs, guest, home.path())
 }
