@@ -57,6 +57,9 @@ struct Cli {
     /// Seconds of load of the expiry group.
     #[arg(long, default_value_t = 900, value_parser = clap::value_parser!(u64).range(15..))]
     expiry_seconds: u64,
+    /// Seconds of further load on one name in the locks group, before it counts the takeovers.
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    steady_seconds: u64,
     /// The size of the file in the blobs group, in MiB.
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u16).range(1..=256))]
     file_mib: u16,
@@ -69,7 +72,7 @@ struct Cli {
     /// Measure this program instead of building one.
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
-    /// Another program, such as the previous release. The groups locks and jobs compare a plain write with it.
+    /// Another program, such as the previous release. The groups locks and jobs measure it too.
     #[arg(long, value_name = "PATH")]
     baseline: Option<PathBuf>,
     /// Rebuild the SQL tables in this folder and print the figures: the child process of the sql group.
@@ -171,8 +174,8 @@ fn main() -> Result<()> {
         figures.extend(claims::run(&product, cli.rounds, cli.seconds).context("group claims")?);
     }
     if wanted(Group::Locks) {
-        figures
-            .extend(locks::run(&product, baseline.as_ref(), cli.rounds, cli.seconds).context("group locks")?);
+        let measured = locks::run(&product, baseline.as_ref(), cli.rounds, cli.seconds, cli.steady_seconds);
+        figures.extend(measured.context("group locks")?);
     }
     if wanted(Group::History) {
         figures

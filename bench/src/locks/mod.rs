@@ -1,9 +1,11 @@
 //! Group `locks`: read-modify-write under cluster locks, beside claims and `lockHere`. Nodes are processes on loopback.
 
+mod takeover;
+
 use crate::client::Client;
 use crate::mesh::{Mesh, count};
 use crate::product::Product;
-use crate::report::Figure;
+use crate::report::{Figure, median};
 use anyhow::{Result, bail, ensure};
 use numax_harness::{Server, free_address};
 use numax_relay::{Links, Relay};
@@ -20,6 +22,15 @@ const CLIENTS: usize = 32;
 /// The delay of a packet between two distant nodes, for a round trip of 50 ms.
 const DELAY: Duration = Duration::from_millis(25);
 
+/// The requests of one round that are sent alone.
+const SINGLE_REQUESTS: usize = 15;
+
+/// The pause before each of them, in which the previous hold ends.
+const SINGLE_PAUSE: Duration = Duration::from_millis(60);
+
+/// The time within which a killed holder's names must be free, in milliseconds.
+const TAKEOVER_MS: f64 = 10_000.0;
+
 pub const VOTERS: [&str; 2] = ["--voter", "n0,n1,n2"];
 
 /// How long nodes may take to get a majority, or the last write.
@@ -30,8 +41,8 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 enum Work {
     /// `/ACTION/NAME` with a new name each time. Every response must have the second text.
     NewNames(&'static str, &'static str),
-    /// `/ACTION/ACTION`, which counts on one name.
-    OneName(&'static str),
+    /// `/ACTION/NAME`, which counts on one name. The name must be new to the nodes.
+    OneName(&'static str, &'static str),
 }
 
 /// The runs of one kind of work.
@@ -43,61 +54,117 @@ struct Runs {
     numbers: Vec<u64>,
 }
 
-/// `baseline` is another program, for the write without locks. Without one, the program is compared with itself.
+/// `baseline` is another program. Without one, the program is compared with itself. One name gets `steady_seconds` of further
+/// load before the takeovers are counted.
 pub fn run(
     product: &Product,
     baseline: Option<&Product>,
     rounds: usize,
     seconds: u64,
+    steady_seconds: u64,
 ) -> Result<Vec<Figure>> {
     let plan = (rounds, Duration::from_secs(seconds));
     // The relay needs a thread while this one waits for a node to start.
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-    let locked = Work::NewNames("lock", "1");
-    let one_name = Work::OneName("lock");
+    let other = baseline.unwrap_or(product);
+    let other_name = if baseline.is_some() { "--baseline" } else { "the same program again" };
+    let rate = |what, runs: &Runs, against, limit: &Runs| {
+        Figure::new("locks", what, "turn/s", &runs.rates, against, &limit.rates)
+    };
 
     let mesh = Mesh::with_flags(product, "locks", 3, &VOTERS)?;
-    runtime.block_on(wait_for_majority(&mesh))?;
-    let sides = [(&mesh, locked), (&mesh, Work::NewNames("claim", "true"))];
+    let other_mesh = Mesh::with_flags(other, "locks", 3, &VOTERS)?;
+    let mut figures = runtime.block_on(compare([&mesh, &other_mesh], "loopback", other_name, plan))?;
+    drop(other_mesh);
+    let steady = [(&mesh, Work::OneName("lock", "steady"))];
+    runtime.block_on(measure(steady, CLIENTS, (1, Duration::from_secs(steady_seconds))))?;
+    let sides = [(&mesh, Work::NewNames("lock", "1")), (&mesh, Work::NewNames("claim", "true"))];
     let [names, claims] = runtime.block_on(measure(sides, MANY_CLIENTS, plan))?;
-    let [near] = runtime.block_on(measure([(&mesh, one_name)], CLIENTS, plan))?;
+    figures.push(rate("locked writes on different names, 192 clients", &names, "claims", &claims));
+    let mut takeovers = runtime.block_on(takeover::completed(&mesh))?;
     drop(mesh);
 
-    let relay = runtime.block_on(Relay::start(3))?;
-    (0..3).for_each(|node| relay.set(node, Links::Delayed(DELAY)));
+    let relay = runtime.block_on(Relay::start(6))?;
+    (0..6).for_each(|node| relay.set(node, Links::Delayed(DELAY)));
     let mesh = Mesh::relayed(product, "locks", &relay, 0..3, &VOTERS)?;
-    runtime.block_on(wait_for_majority(&mesh))?;
-    let [far] = runtime.block_on(measure([(&mesh, one_name)], CLIENTS, plan))?;
-    drop((mesh, relay));
+    let other_mesh = Mesh::relayed(other, "locks", &relay, 3..6, &["--voter", "n3,n4,n5"])?;
+    figures.extend(runtime.block_on(compare([&mesh, &other_mesh], "50 ms round trip", other_name, plan))?);
+    takeovers += runtime.block_on(takeover::completed(&mesh))?;
+    drop((mesh, other_mesh, relay));
+    figures.push(Figure::new(
+        "locks",
+        "takeovers under load without faults",
+        "",
+        &[takeovers],
+        "none",
+        &[0.0],
+    ));
+
+    let pauses = (0..rounds).map(|_| runtime.block_on(takeover::pause_after_kill(product)));
+    let pauses = pauses.collect::<Result<Vec<f64>>>()?;
+    let what = "one name: the pause after its holder is killed";
+    figures.push(Figure::new("locks", what, "ms", &pauses, "10 s, for the longest", &[TAKEOVER_MS]));
 
     let node = start_alone(product, &product.guest("locks")?)?;
-    let sides = [(&node, one_name), (&node, Work::OneName("here"))];
+    let sides = [(&node, Work::OneName("lock", "busy")), (&node, Work::OneName("here", "local"))];
     let [alone, here] = runtime.block_on(measure(sides, CLIENTS, plan))?;
+    figures.push(rate("`lock` on a single node", &alone, "`lockHere`", &here));
     drop(node);
 
     // This guest does not import the locks, so an older program can run it.
     let wasm = product.guest("claims")?;
     let write = Work::NewNames("write", "true");
     let node = start_alone(product, &wasm)?;
-    let other = start_alone(baseline.unwrap_or(product), &wasm)?;
-    let [plain, other] = runtime.block_on(measure([(&node, write), (&other, write)], CLIENTS, plan))?;
+    let other_node = start_alone(other, &wasm)?;
+    let [plain, other] = runtime.block_on(measure([(&node, write), (&other_node, write)], CLIENTS, plan))?;
+    figures.push(rate("a write without locks on a single node", &plain, other_name, &other));
+    Ok(figures)
+}
 
-    let rate = |what, runs: &Runs, against, limit: &[f64]| {
-        Figure::new("locks", what, "turn/s", &runs.rates, against, limit)
+/// Measures single requests and one busy name on two clusters, in turns. `link` describes their links.
+async fn compare(
+    meshes: [&Mesh; 2],
+    link: &str,
+    against: &str,
+    plan: (usize, Duration),
+) -> Result<Vec<Figure>> {
+    for mesh in meshes {
+        wait_for_majority(mesh).await?;
+    }
+    let mut singles = [Vec::new(), Vec::new()];
+    for _ in 0..plan.0 {
+        for (mesh, medians) in meshes.iter().zip(&mut singles) {
+            medians.push(single_request_ms(mesh).await?);
+        }
+    }
+    let [own, other] =
+        measure(meshes.map(|mesh| (mesh, Work::OneName("lock", "busy"))), CLIENTS, plan).await?;
+    let figure = |what: &str, unit, own: &[f64], other: &[f64]| {
+        Figure::new("locks", &format!("{what}, {link}"), unit, own, against, other)
     };
-    let wait = |what, runs: &Runs, against, limit| {
-        Figure::new("locks", what, "ms", &[runs.longest_ms], against, &[limit])
-    };
-    let other_name = if baseline.is_some() { "--baseline" } else { "the same program again" };
     Ok(vec![
-        rate("locked writes on different names, 192 clients", &names, "claims", &claims.rates),
-        rate("one name, 32 clients on three nodes", &near, "1,000 a second", &[1000.0]),
-        wait("one name: the longest wait", &near, "a second", 1000.0),
-        rate("one name, 50 ms round trip", &far, "loopback", &near.rates),
-        wait("one name, 50 ms round trip: the longest wait", &far, "loopback", near.longest_ms),
-        rate("`lock` on a single node", &alone, "`lockHere`", &here.rates),
-        rate("a write without locks on a single node", &plain, other_name, &other.rates),
+        figure("a single request", "ms", &singles[0], &singles[1]),
+        figure("one name, 32 clients on three nodes", "turn/s", &own.rates, &other.rates),
+        figure("one name: the longest wait", "ms", &[own.longest_ms], &[other.longest_ms]),
     ])
+}
+
+/// The median time of a request for a new name on an idle cluster.
+async fn single_request_ms(mesh: &Mesh) -> Result<f64> {
+    let mut times = Vec::new();
+    for node in mesh.nodes.iter().cycle().take(SINGLE_REQUESTS) {
+        let mut client = Client::connect(node.address).await?;
+        tokio::time::sleep(SINGLE_PAUSE).await;
+        let began = Instant::now();
+        client.get(&format!("/lock/{}", new_name()), None).await?;
+        times.push(began.elapsed().as_secs_f64() * 1e3);
+    }
+    Ok(median(&times))
+}
+
+fn new_name() -> String {
+    static NAMES: AtomicU64 = AtomicU64::new(0);
+    format!("{:016x}", numax_crdt::mix(NAMES.fetch_add(1, Ordering::Relaxed)))
 }
 
 /// Starts a node outside any cluster.
@@ -126,7 +193,7 @@ async fn measure<const N: usize>(
         }
     }
     for ((mesh, work), runs) in sides.iter().zip(&mut all) {
-        if let Work::OneName(name) = work {
+        if let Work::OneName(_, name) = work {
             verify(mesh, name, &mut runs.numbers).await?;
         }
     }
@@ -153,22 +220,19 @@ async fn load(mesh: &Mesh, work: Work, count: usize, time: Duration, runs: &mut 
 
 /// Sends one request after another, and returns how many were confirmed. A refused lock counts only as a wait.
 async fn request(mut client: Client, work: Work, end: Instant) -> Result<(u32, Runs)> {
-    static NAMES: AtomicU64 = AtomicU64::new(0);
     let mut confirmed = 0;
     let mut own = Runs::default();
     while Instant::now() < end {
         let path = match work {
-            Work::NewNames(action, _) => {
-                format!("/{action}/{:016x}", numax_crdt::mix(NAMES.fetch_add(1, Ordering::Relaxed)))
-            }
-            Work::OneName(action) => format!("/{action}/{action}"),
+            Work::NewNames(action, _) => format!("/{action}/{}", new_name()),
+            Work::OneName(action, name) => format!("/{action}/{name}"),
         };
         let began = Instant::now();
         let (head, body) = client.ask(&path, None).await?;
         own.longest_ms = own.longest_ms.max(began.elapsed().as_secs_f64() * 1e3);
         match (head.status.as_u16(), work) {
             (503, _) => continue,
-            (200, Work::OneName(_)) => own.numbers.push(count(&body)?),
+            (200, Work::OneName(..)) => own.numbers.push(count(&body)?),
             (200, Work::NewNames(_, wanted)) if body == wanted => {}
             (status, _) => bail!("{path} got {status}: {}", String::from_utf8_lossy(&body)),
         }
