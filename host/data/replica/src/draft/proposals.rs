@@ -1,10 +1,12 @@
 //! A draft that belongs to a session, and the rows of [proposals](crate::proposals).
 
-use numax_crdt::{Key, Kind, Origin, Range};
+use bytes::Bytes;
+use numax_crdt::{Key, Kind, Origin, Range, family::is_replicated};
 
 use super::{Draft, DraftError, amount};
 use crate::{
     proposals::{PARTS, last_key, parse_session, parts_key},
+    rows::name,
     texts::Acquired,
 };
 
@@ -16,6 +18,21 @@ impl Draft {
     /// is an ordinary one again. That is allowed only while it is empty, because its writes may name those proposals.
     pub fn set_session(&mut self, session: Option<Origin>) {
         self.session = session;
+    }
+
+    /// The rows that this draft reads differently because of its session's undecided proposals, each with its value's kind and key.
+    /// The row of a counter or register has an empty name. Documents are left out.
+    pub fn undecided(&self) -> Vec<(Kind, Key, Bytes)> {
+        let Some(session) = self.session else { return Vec::new() };
+        let state = self.reader.shared.state();
+        let rows = state.layers.get(&session).into_iter().flat_map(|layer| layer.rows.iter());
+        let named = |row: &Bytes| {
+            let (kind, key, sub) = name::parse(row).filter(|(kind, _, sub)| is_replicated(*kind, sub))?;
+            let is_counter = matches!(kind, Kind::Counter | Kind::PnCounter);
+            let name = sub.get(1..).filter(|_| !is_counter).unwrap_or_default();
+            Some((kind, key, row.slice_ref(name)))
+        };
+        rows.filter_map(|(row, _)| named(row)).collect()
     }
 
     /// The sessions of all nodes whose proposals have rows.

@@ -64,6 +64,8 @@ fn a_session_lists_and_removes_what_it_has_proposed() {
     .unwrap();
     let keys = in_session(&node).keys(Kind::Map, &Range::default(), 10).unwrap().items;
     assert_eq!(keys, [bytes("m"), bytes("other")]);
+    let rows = [("m", "new"), ("other", "x")].map(|(map, field)| (Kind::Map, key(map), bytes(field)));
+    assert_eq!(in_session(&node).undecided(), rows);
     try_propose(&mut node, |draft| draft.map_remove(&key("m"), b"new").unwrap()).unwrap();
     let entries = |mut draft: Draft| draft.map_entries(&key("m"), &Range::default(), 10).unwrap().items;
     assert_eq!(entries(in_session(&node)), [(bytes("old"), bytes("1"))]);

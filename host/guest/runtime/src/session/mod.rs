@@ -261,6 +261,14 @@ impl Session {
         self.open.as_mut().ok_or_else(|| SessionError::Unavailable("no datastore".to_owned()))
     }
 
+    /// The same for a call that reads or writes. Only a turn with a cluster lock may see undecided batches.
+    async fn open_turn(&mut self) -> Result<&mut Open, SessionError> {
+        let session = self.lock_session();
+        let open = self.open().await?;
+        open.draft.set_session(session);
+        Ok(open)
+    }
+
     /// The key of a value, if a guest may name it.
     ///
     /// # Errors
@@ -459,9 +467,7 @@ impl Session {
         self.wait_for_memory().await?;
         let stored = self.open.as_ref().map_or(0, |open| open.draft.stored() as u64);
         let full = self.grant.storage().is_some_and(|storage| !storage.has_allowance(stored));
-        let session = self.lock_session();
-        let open = self.open().await?;
-        open.draft.set_session(session);
+        let open = self.open_turn().await?;
         open.draft.set_full(full);
         Ok(open.reader.mark())
     }

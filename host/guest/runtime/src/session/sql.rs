@@ -61,9 +61,9 @@ impl Session {
         self.cpu.check().map_err(|quota| SessionError::Quota(self.out_of_cpu(quota).to_string()))?;
         let tables = self.tables().await?;
         let mark = tables.reader().mark();
-        let draft = &mut self.open().await?.draft;
+        let draft = &mut self.open_turn().await?.draft;
         // This list must be taken before the tables catch up, or a batch that is published in between would be in neither.
-        let undecided = Vec::new();
+        let undecided = draft.undecided();
         let differs = tables.database().differs_in(&View { draft, undecided: &undecided });
 
         let budget = self.query_budget();

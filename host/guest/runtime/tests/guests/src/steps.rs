@@ -1,7 +1,7 @@
 //! Steps that the tests of cluster locks and jobs give to a guest, such as `lock=a,b;incr=n`. The guests of WASI 0.3 share this file.
 
 use numax::bindings::imports::numax::runtime::{
-    claims, common::Error, counters, docs, jobs, messaging, registers, sets, sql, turn,
+    claims, common::Error, counters, docs, jobs, maps, messaging, registers, sets, sql, turn,
 };
 
 /// Runs a step that needs nothing of WASI, and returns what it has to say.
@@ -45,6 +45,7 @@ fn call(step: &str) -> Result<Option<String>, Error> {
         "has" => return Ok(Some(sets::contains(first, second)?.to_string())),
         "edit" => docs::insert(first, "text", 0, "x")?,
         "text" => return Ok(Some(docs::get(first, "text")?)),
+        "note" => maps::set(&format!("note:{first}"), "title", second.as_bytes())?,
         "sql" => return Ok(Some(format!("{:?}", sql::query("SELECT title FROM notes", &[])?))),
         "claim" => drop(claims::claim(first, "owner", None)?),
         "publish" => messaging::publish(first, b"")?,

@@ -38,6 +38,21 @@ async fn rows_tables_and_documents_that_were_read_before_the_lock_are_read_again
 }
 
 #[tokio::test]
+async fn only_a_query_under_a_lock_sees_an_undecided_turn() {
+    let (node, cluster) = Node::clustered();
+    let server = server(&node, "locks-undecided").await;
+    cluster.set(|state| state.delays_confirmations = true);
+    let writer = start(&server, "/200?lock=a;note=1,booked");
+    cluster.seen("finish+batch a", 1).await;
+    let reader = start(&server, "/200?lock=a;sql");
+    cluster.seen("finish a", 1).await;
+    assert!(!run(&server, "sql").await.contains("booked"));
+    cluster.set(|state| state.delays_confirmations = false);
+    assert_eq!(finish(writer).await.status(), 200);
+    assert!(finish(reader).await.text().contains("booked"));
+}
+
+#[tokio::test]
 async fn a_default_before_the_lock_does_not_hide_an_earlier_holders_value() {
     let holder = |d: &mut Draft| d.register_set(&key("new"), "41".into()).unwrap();
     let (said, mut node) =
