@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 /// Bytes a second of one module's batches while the log [is crowded](numax_replica::Reader::is_crowded), [a peer
 /// lags](crate::Bus::set_lagging), or it is beyond its [window](crate::Flow).
@@ -45,6 +45,8 @@ pub struct Flow {
     has_held_back: AtomicBool,
     state: Mutex<State>,
     awaited: watch::Sender<Option<Dot>>,
+    /// Wakes those who [wait](Flow::wait_for) for an acknowledgement.
+    changed: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -106,6 +108,7 @@ impl Flow {
         self.has_peers.store(true, Relaxed);
         (state.acknowledged, state.allowances) = (last, allowances.to_vec());
         state.windows.values_mut().for_each(|window| window.release(last, &mut state.base, now));
+        self.changed.notify_waiters();
     }
 
     /// There is nobody to wait for, until the next acknowledgement.
@@ -113,6 +116,37 @@ impl Flow {
         let mut state = self.state.lock();
         self.has_peers.store(false, Relaxed);
         state.windows.values_mut().for_each(Window::reset);
+        self.changed.notify_waiters();
+    }
+
+    /// Whether any peer acknowledges batches. None does without flow control.
+    pub fn has_peers(&self) -> bool {
+        self.has_peers.load(Relaxed)
+    }
+
+    /// Asks the peers to acknowledge a batch that the node has committed for itself, outside the windows of modules.
+    pub fn ask(&self, batch: Dot) {
+        let mut state = self.state.lock();
+        let awaited = *self.awaited.borrow();
+        // Peers acknowledge one origin at a time.
+        if awaited.is_some_and(|awaited| awaited.origin != batch.origin) {
+            state.windows.values_mut().for_each(Window::reset);
+        }
+        if !covers(awaited, batch) {
+            self.awaited.send_replace(Some(batch));
+        }
+    }
+
+    /// Returns when the peers have a batch that they were [asked](Self::ask) for. Those that are gone or stuck do not count.
+    pub async fn wait_for(&self, batch: Dot) {
+        loop {
+            let changed = self.changed.notified();
+            let is_asked = covers(*self.awaited.borrow(), batch);
+            if !is_asked || !self.has_peers() || covers(self.state.lock().acknowledged, batch) {
+                return;
+            }
+            changed.await;
+        }
     }
 
     /// Whether a module had to crawl since this was last asked.
@@ -165,16 +199,18 @@ impl Flow {
     }
 }
 
+/// Whether a batch is `last`, or an earlier one of the same origin.
+fn covers(last: Option<Dot>, batch: Dot) -> bool {
+    last.is_some_and(|last| last.origin == batch.origin && last.seq >= batch.seq)
+}
+
 impl Window {
     fn size(&self) -> f64 {
         (MIN_WINDOW as f64 + self.delivered.map_or(0.0, |(bytes, _)| bytes)).min(MAX_WINDOW as f64)
     }
 
     fn release(&mut self, last: Option<Dot>, base: &mut Duration, now: Instant) {
-        let has = |run: &mut Run| {
-            last.is_some_and(|last| last.origin == run.last.origin && last.seq >= run.last.seq)
-        };
-        while let Some(run) = self.runs.pop_front_if(has) {
+        while let Some(run) = self.runs.pop_front_if(|run| covers(last, run.last)) {
             let took = now.saturating_duration_since(run.committed);
             *base = match run.was_alone {
                 // The time of a large one may be that of its bytes.
