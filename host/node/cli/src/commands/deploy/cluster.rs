@@ -65,6 +65,9 @@ pub(super) async fn deploy(
         for (node, version) in versions(&cluster, name).filter(|(_, version)| version.version == id) {
             watch.record(node, version.traffic);
         }
+        if rollout.is_in_transit(&cluster) {
+            watch.excuse_failures();
+        }
         if let Some(alarm) = watch.alarm() {
             break alarm;
         }

@@ -20,36 +20,58 @@ pub(super) struct Watch {
     old: Traffic,
     /// The last reading of each node that runs the new version.
     new: BTreeMap<String, Traffic>,
+    /// The readings up to which failures are not the new version's.
+    excused: BTreeMap<String, Traffic>,
     began: Option<Instant>,
 }
 
 impl Watch {
     pub(super) fn new(seconds: Option<u64>, old: impl Iterator<Item = Traffic>) -> Self {
-        Self { seconds, old: sum(old), new: BTreeMap::new(), began: None }
+        Self { seconds, old: sum(old), new: BTreeMap::new(), excused: BTreeMap::new(), began: None }
     }
 
     pub(super) fn record(&mut self, node: &str, traffic: Traffic) {
+        // A node that has restarted counts from zero.
+        let has_restarted =
+            |old: &Traffic| traffic.responses < old.responses || traffic.handler_calls < old.handler_calls;
+        if self.excused.get(node).is_some_and(has_restarted) {
+            self.excused.remove(node);
+        }
         self.new.insert(node.to_owned(), traffic);
+    }
+
+    /// Leaves out the responses and handler calls so far. Locks and copies can time out while a node is receiving the release,
+    /// whatever the version. Denials still count, because only the policy causes them.
+    pub(super) fn excuse_failures(&mut self) {
+        self.excused.clone_from(&self.new);
     }
 
     /// Says what has risen, if the new version must be rolled back.
     pub(super) fn alarm(&self) -> Option<String> {
         let old = self.old;
-        let new = sum(self.new.values().copied());
-        let has_risen = |count: fn(Traffic) -> u64, total: fn(Traffic) -> u64| {
+        let all = sum(self.new.values().copied());
+        let excused = sum(self.excused.values().copied());
+        let later = Traffic {
+            responses: all.responses.saturating_sub(excused.responses),
+            errors: all.errors.saturating_sub(excused.errors),
+            handler_calls: all.handler_calls.saturating_sub(excused.handler_calls),
+            handler_failures: all.handler_failures.saturating_sub(excused.handler_failures),
+            ..all
+        };
+        let has_risen = |new: Traffic, count: fn(Traffic) -> u64, total: fn(Traffic) -> u64| {
             let expected = (2 * u128::from(count(old))).saturating_mul(total(new).max(1).into());
             u128::from(count(new)) >= (expected / u128::from(total(old).max(1))).saturating_add(MARGIN)
         };
-        let advice = match self.seconds {
+        let (advice, new) = match self.seconds {
             Some(0) => return None,
-            _ if has_risen(|traffic| traffic.denials, |traffic| traffic.responses) => {
-                "denials rose; `numax logs` names the missing grants"
+            _ if has_risen(all, |traffic| traffic.denials, |traffic| traffic.responses) => {
+                ("denials rose; `numax logs` names the missing grants", all)
             }
-            _ if has_risen(|traffic| traffic.errors, |traffic| traffic.responses) => {
-                "5xx responses rose; `numax logs` has the reasons"
+            _ if has_risen(later, |traffic| traffic.errors, |traffic| traffic.responses) => {
+                ("5xx responses rose; `numax logs` has the reasons", later)
             }
-            _ if has_risen(|traffic| traffic.handler_failures, |traffic| traffic.handler_calls) => {
-                "failures of timers, event handlers or jobs rose; `numax logs` has the reasons"
+            _ if has_risen(later, |traffic| traffic.handler_failures, |traffic| traffic.handler_calls) => {
+                ("failures of timers, event handlers or jobs rose; `numax logs` has the reasons", later)
             }
             _ => return None,
         };
@@ -135,6 +157,25 @@ mod tests {
             );
             watch.seconds = Some(0);
             assert_eq!(watch.alarm(), None);
+        }
+    }
+
+    #[test]
+    fn only_denials_count_from_before_the_release_reached_every_node() {
+        let traffic =
+            |responses, errors, denials| Traffic { responses, errors, denials, ..Traffic::default() };
+        for (later, is_alarm) in [
+            (traffic(30, 11, 0), false),
+            (traffic(30, 12, 0), true),
+            (traffic(30, 9, 3), true),
+            // The node has restarted.
+            (traffic(3, 3, 0), true),
+        ] {
+            let mut watch = Watch::new(None, [traffic(100, 0, 0)].into_iter());
+            watch.record("a", traffic(10, 9, later.denials));
+            watch.excuse_failures();
+            watch.record("a", later);
+            assert_eq!(watch.alarm().is_some(), is_alarm, "{later:?}");
         }
     }
 

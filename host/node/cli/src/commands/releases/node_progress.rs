@@ -84,6 +84,14 @@ impl<'a> Tracker<'a> {
         }
     }
 
+    /// Whether a node lacked the release in its last report, or has a link and has not reported yet.
+    pub(super) fn may_lack_release(&self, node: &ClusterNode) -> bool {
+        match self.received.get(&node.id) {
+            Some((received, _)) => received.is_some(),
+            None => node.transport.is_some(),
+        }
+    }
+
     pub(super) fn progress(&self, node: &ClusterNode) -> Progress {
         let (received, changed) = self.received.get(&node.id).copied().unwrap_or((None, self.began));
         let waited = Waited {

@@ -90,6 +90,14 @@ impl<'a> Rollout<'a> {
         !self.nodes.values().any(|(_, progress)| matches!(progress, Progress::Working(_)))
     }
 
+    /// Whether the release is still on its way to a node. The writes of the other nodes then wait behind it.
+    pub(crate) fn is_in_transit(&self, cluster: &ClusterFacts) -> bool {
+        cluster.nodes.iter().any(|node| {
+            let is_working = matches!(self.nodes.get(&node.id), Some((_, Progress::Working(_))));
+            is_working && self.tracker.may_lack_release(node)
+        })
+    }
+
     pub(crate) fn json(&self) -> Value {
         let node = |(id, (name, progress)): (&String, &(String, Progress))| {
             let (state, trouble) = match progress {
