@@ -2102,6 +2102,11 @@ components:
           - string
           - 'null'
           description: Why the node cannot store the writes of its peers, if it reports that.
+        transfers:
+          type: array
+          items:
+            $ref: '#/components/schemas/TransferProgress'
+          description: How much the node has of each release that the asked node is sending. Absent if there is none, or without a report.
         transport:
           type:
           - string
@@ -4285,6 +4290,27 @@ components:
           format: int64
           description: The number of timers that it has registered.
           default: 0
+          minimum: 0
+    TransferProgress:
+      type: object
+      description: How much a node has received of the files of a release.
+      required:
+      - release
+      - received_bytes
+      - total_bytes
+      properties:
+        received_bytes:
+          type: integer
+          format: int64
+          description: The bytes that the node has.
+          minimum: 0
+        release:
+          type: string
+          description: The id of the release.
+        total_bytes:
+          type: integer
+          format: int64
+          description: The bytes that are sent to each node.
           minimum: 0
     Trouble:
       type: object

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use numax_replica::{DraftError, Replica};
 
-use crate::files::blocking;
+use crate::rows::blocking;
 use crate::store::Entry;
 use crate::{
     Content, Files, Hash, Ignored, MAX_RECORD, MAX_UNVERIFIED_NUMBER, Ranking, Record, Refusal, Release,
@@ -27,7 +27,7 @@ pub(crate) enum Listed {
 
 impl Listed {
     fn read(replica: &Replica, trust: &Trust, entry: &Entry) -> Self {
-        let Some(text) = Files::of(replica, &entry.module).read_one(entry.file, MAX_RECORD as u64) else {
+        let Some(text) = Files::of(replica, &entry.module).read_whole(entry.file, MAX_RECORD as u64) else {
             return Self::Unreadable;
         };
         let record =

@@ -1,8 +1,8 @@
 //! Signed releases of modules, stored in the replicated data. This crate knows nothing of WebAssembly or networks.
 //!
 //! A [`Record`] is a signed [`Statement`]. [`Trust`] turns it into a [`Release`], and a [`Ranking`] chooses the current release of a
-//! module. These parts are pure. [`publish`] and [`prune`] write records and their [`Files`] to a replica, and a [`Catalog`] reads
-//! them. docs/design/releases.md gives the reasons.
+//! module. These parts are pure. [`transfer()`] writes a release's [`Files`] to a replica at the pace of the [`Peers`], and
+//! [`publish`] lists its record. A [`Catalog`] reads the records, and [`prune()`] deletes old ones. docs/design/releases.md gives the reasons.
 
 #![forbid(unsafe_code)]
 
@@ -10,16 +10,24 @@ mod catalog;
 mod choice;
 mod files;
 mod hash;
+mod pieces;
+mod plan;
+mod prune;
 mod record;
+mod rows;
 mod statement;
 mod store;
+mod transfer;
 mod trust;
+mod window;
 
 pub use catalog::Catalog;
 pub use choice::{KEPT, Rank, Ranking};
-pub use files::Files;
+pub use files::{Files, Fingerprint, Layout};
 pub use hash::{Hash, NotAHash};
+pub use prune::prune;
 pub use record::{MAX_RECORD, Record, Refusal};
 pub use statement::{Action, Content, Statement};
-pub use store::{INDEX, prune, publish};
+pub use store::{INDEX, publish};
+pub use transfer::{Peers, Progress, abandon, needs_pacing, transfer};
 pub use trust::{Ignored, MAX_UNVERIFIED_NUMBER, Release, Trust};

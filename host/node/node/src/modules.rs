@@ -163,6 +163,10 @@ impl Host for Node {
             .collect()
     }
 
+    fn has_peer_without_pieces(&self) -> bool {
+        self.inspector().is_some_and(|inspector| inspector.has_peer_without_pieces())
+    }
+
     fn rates_of(&self, module: &str) -> (f64, f64) {
         let rates = self.throughput.rates_of(module);
         (rates.requests_per_s, rates.cpu_share)

@@ -45,6 +45,8 @@ pub(crate) enum Request {
     IsServer,
     /// Returns what the peer has recorded about the servers that are not retired.
     Servers,
+    /// Succeeds if the peer reads the files of releases from pieces.
+    ReadsPieces,
 }
 
 /// The messages that the cluster's task has to send.

@@ -21,6 +21,7 @@ mod members;
 mod names;
 mod pair;
 mod peer_version;
+mod pieces;
 mod report;
 mod retirement;
 mod sessions;
@@ -133,6 +134,8 @@ struct State {
     not_compared: BTreeMap<NodeId, NotCompared>,
     is_rechecking: bool,
     next_recheck: Option<Instant>,
+    /// The peers whose numax did not know [`Request::ReadsPieces`] on their last link.
+    without_pieces: BTreeSet<NodeId>,
 }
 
 fn is_within(time: Option<Instant>, limit: Duration) -> bool {
@@ -377,6 +380,7 @@ impl Inspector {
                 Ok(Value::Null)
             }
             Request::Servers => Ok(json!(self.servers())),
+            Request::ReadsPieces => Ok(Value::Null),
             Request::Stores(batches) => self.stores(&batches).await.map(Value::Bool),
         }
     }

@@ -49,6 +49,7 @@ impl Inspector {
     /// It measures the peer's clock too.
     pub fn introduce(self: &Arc<Self>, peer: NodeId) {
         self.measure_clock(&mut self.clocks.lock(), peer);
+        self.ask_about_pieces(peer);
         let this = self.clone();
         numax_tasks::spawn(async move {
             if this.node.is_server && this.node.net.local_addr().is_none() {

@@ -1,23 +1,28 @@
-//! Records and files in a replica.
+//! Records and whole files in a replica.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use numax_blobs::Upload;
 use numax_crdt::NodeId;
-use numax_releases::{Catalog, Files, Hash, Record, prune, publish};
+use numax_releases::{Catalog, Files, Hash, Layout, Record, prune};
 use numax_replica::{Replica, ReplicaConfig};
 use numax_store::{Faults, MemDisk, MemGenerations};
 
 use crate::signer::{Signer, files, statement};
 
-fn replica() -> Replica {
+pub fn replica() -> Replica {
     let disk = Arc::new(MemDisk::with_faults(Faults::default()));
     Replica::open_on(ReplicaConfig::new("", NodeId([1; 32])), disk, Arc::new(MemGenerations::new())).unwrap()
 }
 
-async fn catalog(replica: &Replica, signer: &Signer) -> Catalog {
+pub async fn catalog(replica: &Replica, signer: &Signer) -> Catalog {
     Catalog::read(replica, signer.trust(), None).await.unwrap()
+}
+
+/// Publishes a record with the files of its component.
+async fn publish(replica: &Replica, record: &Record, component: &str) {
+    numax_releases::publish(replica, record, &files(component), Layout::Whole).await.unwrap();
 }
 
 fn numbers(catalog: &Catalog) -> Vec<u64> {
@@ -26,19 +31,17 @@ fn numbers(catalog: &Catalog) -> Vec<u64> {
 
 async fn has(replica: &Replica, content: &str) -> bool {
     let hashes = BTreeSet::from([Hash::of(content.as_bytes())]);
-    Files::of(replica, "shop").missing(hashes).await.unwrap().is_empty()
+    Files::of(replica, "shop").missing(hashes, Layout::Pieces).await.unwrap().is_empty()
 }
 
 #[tokio::test]
-async fn five_releases_stay_with_their_files_and_an_unchanged_file_is_written_once() {
+async fn five_releases_stay_with_their_files() {
     let replica = replica();
     let signer = Signer::new();
     let mut records = Vec::<Record>::new();
     for (number, component) in (1..).zip(["a", "b", "c", "d", "e", "f", "a"]) {
         let record = signer.sign(statement(number, component, &Vec::from_iter(records.last())));
-        let written = publish(&replica, &record, files(component)).await.unwrap();
-        // The record and the component. The first release also has a new policy.
-        assert_eq!(written, if number == 1 { 3 } else { 2 });
+        publish(&replica, &record, component).await;
         prune(&replica, &catalog(&replica, &signer).await, "shop").await.unwrap();
         records.push(record);
     }
@@ -53,9 +56,9 @@ async fn unverified_records_neither_win_nor_push_a_release_out() {
     let replica = replica();
     let signer = Signer::new();
     let stranger = Signer::new();
-    publish(&replica, &signer.sign(statement(1, "good", &[])), files("good")).await.unwrap();
+    publish(&replica, &signer.sign(statement(1, "good", &[])), "good").await;
     for number in 2..9 {
-        publish(&replica, &stranger.sign(statement(number, "other", &[])), files("other")).await.unwrap();
+        publish(&replica, &stranger.sign(statement(number, "other", &[])), "other").await;
     }
     prune(&replica, &catalog(&replica, &signer).await, "shop").await.unwrap();
     let ours = catalog(&replica, &signer).await;
@@ -71,7 +74,7 @@ async fn an_altered_file_counts_as_missing_and_is_stored_again() {
     let signer = Signer::new();
     let record = signer.sign(statement(1, "good", &[]));
     let stored = Files::of(&replica, "shop");
-    publish(&replica, &record, files("good")).await.unwrap();
+    publish(&replica, &record, "good").await;
     let before = stored.fingerprint().await.unwrap();
     for content in ["good", record.text()] {
         let mut upload =
@@ -79,9 +82,10 @@ async fn an_altered_file_counts_as_missing_and_is_stored_again() {
         upload.write(b"evil").await.unwrap();
         upload.commit().await.unwrap();
     }
-    assert!(!has(&replica, "good").await && stored.fingerprint().await.unwrap() != before);
+    assert!(!has(&replica, "good").await && stored.fingerprint().await.unwrap().has_changed_since(&before));
     let damaged = catalog(&replica, &signer).await;
     assert!(numbers(&damaged).is_empty() && damaged.ignored().all(|(_, why)| why.contains("altered")));
-    assert_eq!(publish(&replica, &record, files("good")).await.unwrap(), 2);
+    publish(&replica, &record, "good").await;
+    assert!(has(&replica, "good").await);
     assert_eq!(numbers(&Catalog::read(&replica, signer.trust(), Some(&damaged)).await.unwrap()), [1]);
 }

@@ -211,7 +211,13 @@ impl RuntimeIntrospection for Modules {
             state: "alive",
             ..MemberFacts::default()
         });
-        crate::views::cluster::describe(&id, members, &reports)
+        let mut cluster = crate::views::cluster::describe(&id, members, &reports);
+        for node in &mut cluster.nodes {
+            if let Some(vector) = &node.vector {
+                node.transfers = self.releases().transfers(vector.get(&id).copied().unwrap_or(0));
+            }
+        }
+        cluster
     }
 
     async fn convergence(&self) -> Convergence {

@@ -40,6 +40,7 @@ pub(crate) fn describe(
             modules: report.and_then(|report| report.modules.clone()),
             versions: report.and_then(|report| report.versions.clone()),
             storage_trouble: report.and_then(|report| report.storage_trouble.clone()),
+            transfers: Vec::new(),
             lacks,
             lag_ms,
         }

@@ -110,6 +110,22 @@ impl Change {
         installed
     }
 
+    /// Finds what would keep this node from starting a release, without running its code. The version does not stay on disk.
+    /// While the result is held, a switch reuses the compiled code.
+    pub(crate) async fn try_release(
+        &mut self,
+        upload: Upload,
+        release: FromRelease,
+    ) -> Result<Module, Problem> {
+        if self.record.stopped {
+            return Err(self.stopped());
+        }
+        let (version, _) = self.add(upload, Some(release), UploadMode::DryRun).await?;
+        let compiled = self.check(&version).await;
+        self.prune().await?;
+        compiled
+    }
+
     /// Stores a version, and compares it with the active one.
     async fn add(
         &self,
@@ -261,10 +277,7 @@ impl Change {
         record.previous = record.active.replace(version.id.clone());
         if record.stopped {
             if publish.is_some() || !self.checks.is_empty() {
-                return Err(Problem::conflict(format!(
-                    "{0} is stopped on this node, so a new version cannot be tried here; run `numax start {0}` first",
-                    self.name()
-                )));
+                return Err(self.stopped());
             }
             self.save(record).await?;
             let status = Status::stopped(version.config.clone(), Some(version.sha256.clone()));
@@ -401,6 +414,13 @@ impl Change {
 
     fn name(&self) -> &str {
         &self.store.name
+    }
+
+    fn stopped(&self) -> Problem {
+        Problem::conflict(format!(
+            "{0} is stopped on this node, so a new version cannot be tried here; run `numax start {0}` first",
+            self.name()
+        ))
     }
 
     fn unknown(&self) -> Problem {

@@ -2,7 +2,7 @@
 
 use numax_api_types::problem::unavailable;
 use numax_api_types::{Problem, Publication, ReleaseControl, ReleaseList, Uploaded};
-use numax_releases::{Files, Hash};
+use numax_releases::{Files, Hash, Layout};
 
 use super::Releases;
 use super::known::{Known, MAX_IGNORED};
@@ -32,7 +32,8 @@ impl ReleaseControl for Releases {
         let hashes = hashes.iter().map(|hash| hash.parse::<Hash>()).collect::<Result<_, _>>();
         let hashes = hashes.map_err(|error| Problem::invalid(error.to_string()))?;
         let files = Files::of(&self.release_replica().await?, &module);
-        Ok(files.missing(hashes).await.map_err(unavailable)?.iter().map(ToString::to_string).collect())
+        let missing = files.missing(hashes, Layout::Pieces).await.map_err(unavailable)?;
+        Ok(missing.iter().map(ToString::to_string).collect())
     }
 
     async fn publish(

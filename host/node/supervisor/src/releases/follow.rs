@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use numax_api_types::{Problem, UploadMode};
-use numax_releases::{Catalog, Files, Hash, Release};
+use numax_releases::{Catalog, Files, Hash, Layout, Release};
 use numax_replica::{Moment, Replica};
 use tokio::sync::watch;
 
@@ -58,13 +58,14 @@ pub(super) async fn follow(releases: Releases, name: String, mut catalogs: watch
     }
 }
 
-/// What the result of a step depends on in the replica. A change of it starts the next step at once.
+/// What the result of a step depends on. A change of it starts the next step at once.
 #[derive(Clone)]
 struct Inputs {
     releases: Vec<Hash>,
     keys: Vec<numax_crdt::NodeId>,
     files: Option<Fingerprint>,
     has_current_data: bool,
+    layout: Layout,
 }
 
 impl Inputs {
@@ -76,20 +77,30 @@ impl Inputs {
         };
         let ids = catalog.ranking(name).all().iter().map(|release| release.id()).collect();
         let keys = catalog.trust().keys.clone();
-        Self { releases: ids, keys, files, has_current_data: releases.has_current_data() }
+        Self {
+            releases: ids,
+            keys,
+            files,
+            has_current_data: releases.has_current_data(),
+            layout: releases.layout(),
+        }
     }
 
-    fn is_like(&self, other: &Self) -> bool {
-        (&self.releases, &self.keys, self.has_current_data)
-            == (&other.releases, &other.keys, other.has_current_data)
-            && self.files.map(|files| files.hash) == other.files.map(|files| files.hash)
+    fn is_like(&self, earlier: &Self) -> bool {
+        let has_same_files = match (self.files, earlier.files) {
+            (Some(now), Some(earlier)) => !now.files.has_changed_since(&earlier.files),
+            (now, earlier) => now.is_none() && earlier.is_none(),
+        };
+        has_same_files
+            && (&self.releases, &self.keys, self.has_current_data, self.layout)
+                == (&earlier.releases, &earlier.keys, earlier.has_current_data, earlier.layout)
     }
 }
 
 /// The state of a module's stored files.
 #[derive(Clone, Copy)]
 struct Fingerprint {
-    hash: Hash,
+    files: numax_releases::Fingerprint,
     moment: Moment,
     next_read: Instant,
 }
@@ -98,9 +109,9 @@ impl Fingerprint {
     async fn read(replica: &Replica, name: &str) -> Option<Self> {
         let moment = replica.reader().moment();
         let began = Instant::now();
-        let hash = Files::of(replica, name).fingerprint().await.ok()?;
-        // It reads two rows for each file. With thousands of files, this keeps it near 1% of a core.
-        Some(Self { hash, moment, next_read: began + MAX_PAUSE.min(100 * began.elapsed()) })
+        let files = Files::of(replica, name).fingerprint().await.ok()?;
+        // It reads up to two rows for each file. With thousands of files, this keeps it near 1% of a core.
+        Some(Self { files, moment, next_read: began + MAX_PAUSE.min(100 * began.elapsed()) })
     }
 
     fn is_due(&self, replica: &Replica) -> bool {

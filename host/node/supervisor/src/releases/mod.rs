@@ -14,6 +14,7 @@ mod publish;
 mod repair;
 mod restored;
 mod scan;
+mod send;
 mod status;
 mod versions;
 
@@ -23,7 +24,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use numax_api_types::ReleaseProgress;
 use numax_api_types::views::PendingRelease;
-use numax_releases::Ignored;
+use numax_releases::{Hash, Ignored};
 use parking_lot::Mutex;
 
 use crate::host::Host;
@@ -37,7 +38,7 @@ pub struct Releases {
     shared: Arc<Shared>,
 }
 
-/// The maps are keyed by module name.
+/// The maps are keyed by module name, unless they say otherwise.
 #[derive(Default)]
 struct Shared {
     /// The releases that the node knows of and does not run. Peers, the dashboard and the metrics show them.
@@ -46,6 +47,8 @@ struct Shared {
     ignored: Mutex<BTreeMap<String, Ignored>>,
     /// True until the node has looked for releases in up-to-date data.
     are_unread: AtomicBool,
+    /// The releases whose files the node is sending, by release id.
+    transfers: Mutex<BTreeMap<Hash, send::Sent>>,
 }
 
 impl Releases {

@@ -2,18 +2,36 @@
 //!
 //! Everything happens in one request, so a client that dies leaves no staged state. Storing the record is the one step that decides.
 //! Before it, the release has taken no traffic and a restart forgets it. After it, every node switches, this one included.
+//!
+//! Large files go to the peers before the new version starts. That can take minutes, and neither the module's event handlers nor
+//! a rollback may wait so long.
+
+use std::collections::BTreeMap;
 
 use numax_api_types::problem::unavailable;
 use numax_api_types::{Problem, Publication, UploadMode, Uploaded};
-use numax_releases::{Action, Catalog, Record, Refusal, Release};
+use numax_releases::{Action, Catalog, Files, Layout, Record, Refusal, Release, needs_pacing};
+use numax_replica::Replica;
 
 use super::Releases;
 use super::fetch::{Fetched, fetch};
 use super::known::{Known, reference};
+use super::send::not_stored;
 use crate::deployments::{Change, module_name, not_vulnerable};
 
+/// What the steps of one request share.
+struct Attempt {
+    /// The records at its start.
+    catalog: Catalog,
+    release: Release,
+    replica: Replica,
+    layout: Layout,
+    mode: UploadMode,
+    checks: Vec<String>,
+}
+
 impl Releases {
-    /// Verifies a record, starts its version, runs the checks, stores the record and switches. A removal is stored and then
+    /// Verifies a record, sends its files, starts its version, runs the checks, stores the record and switches. A removal is stored and then
     /// carried out. After an error, nothing is published and the old version keeps running, unless the message says otherwise.
     pub(super) async fn publish_now(
         &self,
@@ -32,10 +50,35 @@ impl Releases {
                 "the node is still fetching data from its peers; try again when it is ready",
             ));
         }
-        let mut change = Change::begin_when_free(self.supervisor.clone(), name).await?;
+        let change = self.begin_publishing(&catalog, &release).await?;
+        let replica = self.release_replica().await?;
+        let mode = if dry_run { UploadMode::DryRun } else { UploadMode::Activate };
+        let attempt = Attempt { catalog, release, replica, layout: self.layout(), mode, checks };
+        let Some(content) = attempt.release.content() else {
+            return self.run_canary(change, &attempt, None).await;
+        };
+        let fetched = fetch(&attempt.replica, &attempt.release, content, files).await?;
+        // A rollback must stay possible.
+        if matches!(attempt.release.statement().action, Action::Release(_)) {
+            change.require_voters_in_cluster(&fetched.upload).await?;
+        }
+        let stored = Files::of(&attempt.replica, name);
+        let sends_first = !dry_run
+            && self.host().bus().flow().has_peers()
+            && needs_pacing(&stored, &fetched.files, attempt.layout).await.map_err(unavailable)?;
+        if sends_first {
+            self.send_and_run_canary(change, &attempt, fetched).await
+        } else {
+            self.run_canary(change, &attempt, Some(fetched)).await
+        }
+    }
+
+    /// Locks the module, and refuses a release that is not the newest.
+    async fn begin_publishing(&self, earlier: &Catalog, release: &Release) -> Result<Change, Problem> {
+        let name = &release.statement().module;
+        let change = Change::begin_when_free(self.supervisor.clone(), name).await?;
         change.refuse_configured()?;
-        change.set_checks(checks);
-        let catalog = self.read_catalog(Some(&catalog)).await?;
+        let catalog = self.read_catalog(Some(earlier)).await?;
         let number = release.statement().number;
         let next = Known::read(self, &catalog, name).await?.next_number();
         if number < next {
@@ -45,26 +88,54 @@ impl Releases {
                 next - 1
             )));
         }
-        let replica = self.release_replica().await?;
+        Ok(change)
+    }
+
+    /// Compiles the version first, so that no file is sent in vain. The module is not locked during the transfer.
+    async fn send_and_run_canary(
+        &self,
+        mut change: Change,
+        attempt: &Attempt,
+        fetched: Fetched,
+    ) -> Result<Uploaded, Problem> {
+        let Attempt { catalog, release, replica, layout, .. } = attempt;
+        let _compiled = change.try_release(fetched.upload.clone(), fetched.source.clone()).await?;
+        drop(change);
+        let result = async {
+            self.send_files(replica, release, &fetched.files, *layout).await?;
+            let change = self.begin_publishing(catalog, release).await?;
+            self.run_canary(change, attempt, Some(fetched)).await
+        }
+        .await;
+        if result.is_err() {
+            self.abandon(replica, release).await;
+        }
+        result
+    }
+
+    /// Starts and checks the version, stores the record, and switches. A removal has no files.
+    async fn run_canary(
+        &self,
+        mut change: Change,
+        attempt: &Attempt,
+        fetched: Option<Fetched>,
+    ) -> Result<Uploaded, Problem> {
+        let Attempt { catalog, release, replica, layout, mode, checks } = attempt;
+        let name = &release.statement().module;
+        let number = release.statement().number;
+        change.set_checks(checks.clone());
         let mut is_published = false;
-        let store = |files| async {
-            let stored = numax_releases::publish(&replica, &release, files).await;
-            stored.map(drop).map_err(|error| unavailable(format!("cannot store the release: {error}")))
+        let store = |files| async move {
+            numax_releases::publish(replica, release, &files, *layout).await.map_err(not_stored)
         };
-        let result = match release.content() {
-            Some(content) => {
-                let Fetched { upload, source, files } = fetch(&replica, &release, content, files).await?;
-                // A rollback must stay possible.
-                if matches!(release.statement().action, Action::Release(_)) {
-                    change.require_voters_in_cluster(&upload).await?;
-                }
-                let mode = if dry_run { UploadMode::DryRun } else { UploadMode::Activate };
+        let result = match fetched {
+            Some(Fetched { upload, source, files }) => {
                 let publish = async { store(files).await.inspect(|()| is_published = true) };
-                change.release(upload, source, mode, Some(Box::pin(publish))).await
+                change.release(upload, source, *mode, Some(Box::pin(publish))).await
             }
-            None if dry_run => Ok(removed(name)),
+            None if *mode == UploadMode::DryRun => Ok(removed(name)),
             None => {
-                store(Default::default()).await?;
+                store(BTreeMap::new()).await?;
                 is_published = true;
                 change.remove_uploaded().await.map(|()| removed(name))
             }
@@ -72,8 +143,8 @@ impl Releases {
         if !is_published {
             return result;
         }
-        tracing::info!(module = name, release = %reference(&release), key = %release.key(), "published a release");
-        self.finish_publishing(&catalog, &release, result.is_ok()).await;
+        tracing::info!(module = name, release = %reference(release), key = %release.key(), "published a release");
+        self.finish_publishing(catalog, release, result.is_ok()).await;
         let uploaded = result.map_err(|error| {
             unavailable(format!(
                 "release {number} of {name} is published, but this node has not switched yet: {error}"

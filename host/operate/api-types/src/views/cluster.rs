@@ -62,6 +62,20 @@ pub struct ClusterNode {
     pub versions: Option<BTreeMap<String, ModuleVersion>>,
     /// Why the node cannot store the writes of its peers, if it reports that.
     pub storage_trouble: Option<String>,
+    /// How much the node has of each release that the asked node is sending. Absent if there is none, or without a report.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub transfers: Vec<TransferProgress>,
+}
+
+/// How much a node has received of the files of a release.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct TransferProgress {
+    /// The id of the release.
+    pub release: String,
+    /// The bytes that the node has.
+    pub received_bytes: u64,
+    /// The bytes that are sent to each node.
+    pub total_bytes: u64,
 }
 
 /// A current or former member. A deployment counts it unless it is revoked.

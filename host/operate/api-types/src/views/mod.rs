@@ -14,7 +14,7 @@ mod throughput;
 mod values;
 mod versions;
 
-pub use cluster::{ClusterFacts, ClusterNode, KnownMember, LinkFacts};
+pub use cluster::{ClusterFacts, ClusterNode, KnownMember, LinkFacts, TransferProgress};
 pub use convergence::{Cause, Comparison, Convergence, Finding, NotCompared, Side};
 pub use differences::{MAX_CLOCK_SKEW_MS, skew};
 pub use operations::{Operation, OperationPage, OperationQuery};

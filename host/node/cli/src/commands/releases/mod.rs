@@ -5,6 +5,7 @@ mod node_progress;
 pub(crate) mod publisher;
 pub(crate) mod rollback;
 pub(crate) mod rollout;
+mod transfer;
 pub(crate) mod undeploy;
 
 use clap::Args;

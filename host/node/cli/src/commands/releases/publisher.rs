@@ -13,8 +13,9 @@ use numax_net::NodeKey;
 use numax_releases::{Action, Hash, MAX_UNVERIFIED_NUMBER, Record, Statement};
 use serde_json::{Value, json};
 
+use super::transfer;
 use crate::exit::{DENIED, Failure};
-use crate::progress::{note, with_ticks};
+use crate::progress::note;
 use crate::target::{TargetsArgs, exit_code, failure, reason};
 
 /// Publishes the records of one module through one node.
@@ -114,7 +115,11 @@ impl Publisher {
         }
         let publication = Publication { record: record.text().to_owned().into(), files, dry_run };
         let publishing = self.client.publish(&self.module, &publication, checks);
-        let changes = with_ticks(&format!("{label}: {doing}"), publishing).await;
+        let activity = format!("{label}: {doing}");
+        let changes = tokio::select! {
+            changes = publishing => changes,
+            never = transfer::show_progress(&self.client, record.id(), &activity) => match never {},
+        };
         let changes = changes.map_err(|error| self.failure(&error, dry_run))?;
         for (sign, lines) in [('+', &changes.gained), ('-', &changes.lost), ('~', &changes.changed)] {
             lines.iter().for_each(|line| note(&format!("  {sign} {}", printable(line))));

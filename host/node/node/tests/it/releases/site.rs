@@ -13,7 +13,7 @@ use numax_net::NodeKey;
 use numax_net::ca::{self, IssueOptions};
 use numax_node::Modules;
 use numax_node::config::ModuleConfig;
-use numax_releases::{Action, Content, Hash, Record, Statement};
+use numax_releases::{Action, Content, Hash, Layout, Record, Statement};
 
 use crate::built::built;
 use crate::world::{Running, World};
@@ -154,7 +154,7 @@ impl Member {
 
     /// Writes a record to the replica without any check, as any member can.
     pub async fn write_rows(&self, record: &Record, files: BTreeMap<Hash, Bytes>) {
-        numax_releases::publish(&self.running.replica, record, files).await.unwrap();
+        numax_releases::publish(&self.running.replica, record, &files, Layout::Pieces).await.unwrap();
     }
 
     pub async fn numbers(&self) -> Vec<u64> {

@@ -3,6 +3,7 @@
 mod bad_input;
 mod changes;
 mod kills;
+mod slow_link;
 
 use serde_json::{Value, json};
 
