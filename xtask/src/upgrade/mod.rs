@@ -7,6 +7,7 @@ mod history;
 mod jobs;
 mod locked_writes;
 mod locks;
+mod releases;
 
 use crate::{lan, setup, shell};
 use anyhow::{Context, Result, anyhow, ensure};
@@ -56,6 +57,7 @@ fn upgrade(programs: [&Path; 2], guest: &Path) -> Result<()> {
     locks::run(programs, home.path())?;
     locked_writes::run(programs, home.path())?;
     jobs::run(programs, home.path())?;
+    releases::run(programs, home.path())?;
     in_turn(programs, guest, home.path())
 }
 
