@@ -195,6 +195,7 @@ fn main() -> Result<()> {
     }
     if cli.groups.contains(&Group::Sites) {
         figures.extend(links::sites::run(&product).context("group sites")?);
+        figures.extend(links::releases::run(&product).context("group sites")?);
     }
     if cli.groups.contains(&Group::Jobs) {
         figures

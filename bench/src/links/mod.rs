@@ -1,6 +1,7 @@
 //! Groups `links` and `sites`: replication over QUIC, through a relay that imitates a wide-area line.
 
 mod line;
+pub mod releases;
 pub mod sites;
 
 use crate::client::Client;

@@ -6,9 +6,8 @@ use crate::client::Client;
 use crate::mesh::Mesh;
 use crate::product::Product;
 use crate::report::Figure;
-use anyhow::{Context, Result, ensure};
+use anyhow::Result;
 use numax_relay::Relay;
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
 
@@ -17,9 +16,6 @@ const DISTANT: Line = Line { round_trip: Duration::from_millis(80), ..LINE };
 /// The requests of which a figure is the median, and the pause between them.
 const REQUESTS: usize = 30;
 const PAUSE: Duration = Duration::from_millis(100);
-
-/// The size of the static file in the release.
-const RELEASE_BYTES: u64 = 16_000_000;
 
 pub fn run(product: &Product) -> Result<Vec<Figure>> {
     let runtime = runtime()?;
@@ -52,25 +48,8 @@ struct Sites<'a> {
 
 impl Sites<'_> {
     /// The milliseconds that each case takes.
-    fn measure(&self) -> Result<[(&'static str, Vec<f64>); 7]> {
-        let keys = tempfile::tempdir()?;
-        let key = keys.path().join("release.key");
-        let printed = self.product.command().args(["policy", "keygen"]).arg(&key).output()?.stdout;
-        let id = str::from_utf8(&printed)?
-            .split_whitespace()
-            .last()
-            .context("`numax policy keygen` printed no id")?;
-        let (delays, (deployment, stall)) = self.on(GUEST, &["--trusted-keys", id], async |mesh| {
-            let delays = times(async |_| write_to_all(mesh).await).await?;
-            let mut deploy = self.product.command();
-            deploy
-                .arg("deploy")
-                .arg(release(self.product, keys.path())?)
-                .args(["--cluster", "--key"])
-                .arg(&key);
-            deploy.args(["--watch", "0", "--data"]).arg(mesh.home.path().join("n0"));
-            Ok((delays, during(deploy, mesh).await?))
-        })?;
+    fn measure(&self) -> Result<[(&'static str, Vec<f64>); 5]> {
+        let delays = self.on(GUEST, &[], async |mesh| times(async |_| write_to_all(mesh).await).await)?;
         let copies = self.on(GUEST, &["--copies", "2"], async |mesh| {
             let (mut writer, _) = connect(mesh).await?;
             times(async |_| writer.get("/1", None).await.map(drop)).await
@@ -96,8 +75,6 @@ impl Sites<'_> {
             ("a lock on a new name", new),
             ("a lock on one name, from one node", same),
             ("a lock on one name, from each node in turn", alternating),
-            ("a deployment of 16 MB", vec![deployment]),
-            ("the slowest write during it", vec![stall]),
         ])
     }
 
@@ -128,35 +105,4 @@ async fn write_to_all(mesh: &Mesh) -> Result<()> {
         wait_for(&mut Client::connect(node.address).await?, written).await?;
     }
     Ok(())
-}
-
-/// Writes an app with a large static file, and returns its component. The component is small, so that compiling it takes no time.
-fn release(product: &Product, folder: &std::path::Path) -> Result<std::path::PathBuf> {
-    const POLICY: &str =
-        "[capabilities]\nnetwork.serve = true\n[http]\nroutes = ['/app/*']\nfiles = 'public'\n";
-    let noise = (0..RELEASE_BYTES / 8).flat_map(|number| numax_crdt::mix(number).to_le_bytes());
-    std::fs::create_dir(folder.join("app.public"))?;
-    std::fs::write(folder.join("app.public/large"), Vec::from_iter(noise))?;
-    std::fs::write(folder.join("app.policy.toml"), POLICY)?;
-    std::fs::copy(product.guest("hello")?, folder.join("app.wasm"))?;
-    Ok(folder.join("app.wasm"))
-}
-
-/// The milliseconds that a command takes, and the longest that a write meanwhile takes to the last node.
-async fn during(mut command: Command, mesh: &Mesh) -> Result<(f64, f64)> {
-    let began = Instant::now();
-    command.stderr(Stdio::piped());
-    let running = tokio::task::spawn_blocking(move || (command.output(), began.elapsed()));
-    let mut longest = Duration::ZERO;
-    while !running.is_finished() {
-        let began = Instant::now();
-        write_to_all(mesh).await?;
-        longest = longest.max(began.elapsed());
-    }
-    let (output, time) = running.await?;
-    let output = output?;
-    let said = [output.stdout, output.stderr].concat();
-    let said = String::from_utf8_lossy(&said);
-    ensure!(output.status.success() && said.contains("on 3 of 3 nodes"), "the deployment failed:\n{said}");
-    Ok((time.as_secs_f64() * 1e3, longest.as_secs_f64() * 1e3))
 }
