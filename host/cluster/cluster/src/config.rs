@@ -95,7 +95,7 @@ impl Default for Config {
             digest_pause_ms: 0,
             reconnect: None,
             compare_after_ms: 10_000,
-            hello_timeout_ms: 10_000,
+            hello_timeout_ms: 20_000,
             pull_patience_ms: 5_000,
             silence_ms: 30_000,
             page_bytes: 256 * 1024,

@@ -92,7 +92,7 @@ fn a_silent_link_is_closed() {
     node.step(Event::LinkUp { link: LinkId(7), peer: NodeId([2; 32]), dialed: true });
     assert_eq!(node.step(Event::Timer), [], "an early one changes nothing");
     assert_eq!(closed(&node.next_effects()), Some(WireError::NoHello));
-    assert!((Millis(10_000)..Millis(11_200)).contains(&node.now));
+    assert!((Millis(20_000)..Millis(21_200)).contains(&node.now));
 }
 
 #[test]

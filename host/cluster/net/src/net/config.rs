@@ -50,8 +50,8 @@ impl NetConfig {
 /// Waits and time limits.
 #[derive(Debug, Clone)]
 pub struct Timing {
-    /// For the handshake, and again for agreeing on the link. 5 s: a dead address is tried again soon enough, and a handshake over a bad line
-    /// still fits.
+    /// For the handshake, and again for agreeing on the link. 20 s: TCP and TLS take two round trips, and those of a congested
+    /// satellite link take 6 s each.
     pub handshake: Duration,
     /// How often the node's certificate, its list of revoked nodes and its own address are looked at. 1 s.
     pub upkeep: Duration,
@@ -67,7 +67,7 @@ pub struct Timing {
 impl Default for Timing {
     fn default() -> Self {
         Self {
-            handshake: Duration::from_secs(5),
+            handshake: Duration::from_secs(20),
             upkeep: Duration::from_secs(1),
             drain: Duration::from_secs(2),
             half_frame: Duration::from_secs(300),

@@ -200,7 +200,7 @@ impl Shared {
             return refuse(CloseCode::PROTOCOL, reason);
         }
         let old = table.by_peer.get(&peer).cloned();
-        let window = self.config.timing.handshake * 2;
+        let window = self.config.timing.handshake;
         if judge(old.as_ref().map(|old| &old.facts), &facts, window) == Verdict::Refuse {
             return refuse(CloseCode::DUPLICATE, ANOTHER_KEPT);
         }

@@ -34,7 +34,7 @@ pub(super) enum Verdict {
     Refuse,
 }
 
-/// Decides about `new` when `old` is the link. `window` is how long a dial can take at most.
+/// Decides about `new` when `old` is the link. `window` is how long a dialler waits for the answer to its READY.
 pub(super) fn judge(old: Option<&Facts>, new: &Facts, window: Duration) -> Verdict {
     let Some(old) = old else { return Verdict::Take };
     let simultaneous = new.since.saturating_duration_since(old.since) <= window;

@@ -5,7 +5,7 @@ use std::{
     collections::BTreeMap,
     io,
     net::SocketAddr,
-    sync::Arc,
+    sync::{Arc, Weak},
     time::{Duration, Instant},
 };
 
@@ -25,6 +25,10 @@ const REMEMBER: Duration = Duration::from_secs(600);
 /// How often port 0 is drawn again because the number that TCP got is taken for UDP.
 const PORT_DRAWS: usize = 64;
 
+/// A dial gets this fraction of the time limit if an earlier dial of its address is still waiting. Dials are repeated every second
+/// to find a returning peer soon. With the whole limit they would pile up, and a silent address would be reported late.
+const REPEATED_DIAL_DIVISOR: u32 = 4;
+
 /// The transports that a node uses.
 pub(crate) struct Race {
     quic: Option<Arc<dyn Transport>>,
@@ -33,6 +37,8 @@ pub(crate) struct Race {
     /// How long each may take for its handshake.
     limit: Duration,
     tcp_won: Mutex<BTreeMap<SocketAddr, Instant>>,
+    /// For each address, the token of the dial that has the whole limit.
+    first_dials: Mutex<BTreeMap<SocketAddr, Weak<()>>>,
 }
 
 impl Race {
@@ -65,6 +71,7 @@ impl Race {
                         head_start: settings.head_start,
                         limit,
                         tcp_won: Mutex::default(),
+                        first_dials: Mutex::default(),
                     });
                 }
             }
@@ -75,6 +82,15 @@ impl Race {
         let mut won = self.tcp_won.lock();
         won.retain(|_, when| when.elapsed() < REMEMBER);
         won
+    }
+
+    /// A token for the dial of an address, unless another dial still holds one.
+    fn first_dial(&self, addr: SocketAddr) -> Option<Arc<()>> {
+        let mut dials = self.first_dials.lock();
+        dials.retain(|_, token| token.strong_count() > 0);
+        let token = (!dials.contains_key(&addr)).then(Arc::default)?;
+        dials.insert(addr, Arc::downgrade(&token));
+        Some(token)
     }
 }
 
@@ -111,12 +127,13 @@ impl Transport for Race {
             order.reverse();
         }
         let mut waiting = order.into_iter().filter_map(|(protocol, transport)| Some((protocol, transport?)));
+        let first = self.first_dial(addr);
+        let limit = if first.is_some() { self.limit } else { self.limit / REPEATED_DIAL_DIVISOR };
         let mut attempts = Attempts::new();
         let mut failures = Vec::new();
         let mut refusal = None;
         loop {
             if let Some((protocol, transport)) = waiting.next() {
-                let limit = self.limit;
                 attempts.spawn(async move {
                     let silent =
                         |_| DialError::Unreachable(format!("nothing within {} s", limit.as_secs_f32()));
