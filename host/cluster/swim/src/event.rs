@@ -34,7 +34,7 @@ pub enum Event {
         /// What it says.
         message: Message,
     },
-    /// Something else came from this node: it need not be asked whether it is there.
+    /// Other bytes came from this node, so it is alive.
     Heard {
         /// From whom.
         peer: NodeId,

@@ -8,7 +8,8 @@
 //!   there, some fourteen of fifty and nineteen of two hundred, and with everybody in a small cluster.
 //! - **Watching.** A node asks its neighbours in turn, the one it has heard of least lately first. Who does not answer is
 //!   accused; its other neighbours ask it at once, and accuse it too or not. The more accuse, the sooner it counts as dead,
-//!   but never before it had time to object.
+//!   but never before it had time to object. Both waits restart whenever bytes of the member arrive, because its answer may be
+//!   queued behind them.
 //! - **Updates** ([`Update`]) go to all neighbours, who pass on what is new to them. The accused begins a new [`Life`], which
 //!   replaces all that was said of the one before. Two nodes that meet, and two random neighbours now and then, compare
 //!   digests and tell each other what differs.

@@ -252,6 +252,14 @@ impl Table {
         }
     }
 
+    /// Gives a suspect its whole time to object again.
+    pub(crate) fn restart_suspicion(&mut self, now: Millis, node: NodeId) {
+        if let Some(member) = self.members.get_mut(&node).filter(|member| member.state == State::Suspect) {
+            member.verdict = member.verdict.plus(now.since(member.since));
+            member.since = now;
+        }
+    }
+
     /// When the next suspicion ends.
     pub(crate) fn next_verdict(&self) -> Millis {
         let suspects = self.suspects.iter().filter_map(|node| self.members.get(node));

@@ -23,6 +23,7 @@ use tokio_rustls::{LazyConfigAcceptor, TlsConnector, TlsStream};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use self::connection::TcpConnection;
+use self::record::RECORD_BYTES;
 use super::{Arrival, Connection, DialError, HalfOpen, Transport, TransportSettings, canonical};
 use crate::tls::{ALPN, Refusal, RefusalSlot, Role, TlsConfig};
 use crate::{NetError, Protocol};
@@ -105,7 +106,8 @@ impl Transport for TcpTransport {
     ) -> Result<Arc<dyn Connection>, DialError> {
         self.context.tls.admits(addr)?;
         let slot = RefusalSlot::default();
-        let config = self.context.tls.dialer(expected, Arc::clone(&slot)).map_err(Refusal::from_tls)?;
+        let mut config = self.context.tls.dialer(expected, Arc::clone(&slot)).map_err(Refusal::from_tls)?;
+        config.max_fragment_size = Some(RECORD_BYTES);
         let stream =
             TcpStream::connect(addr).await.map_err(|e| DialError::Unreachable(e.kind().to_string()))?;
         tune(&stream);
@@ -139,7 +141,8 @@ impl Context {
         if start.client_hello().alpn().is_none() {
             return Err(legacy::unnamed_protocol());
         }
-        let config = self.tls.acceptor(Arc::clone(&slot)).map_err(Refusal::from_tls)?;
+        let mut config = self.tls.acceptor(Arc::clone(&slot)).map_err(Refusal::from_tls)?;
+        config.max_fragment_size = Some(RECORD_BYTES);
         match start.into_stream(Arc::new(config)).into_fallible().await {
             Ok(stream) => self.authenticated(stream.into(), addr, Role::Dialer, None),
             Err((e, mut stream)) => {

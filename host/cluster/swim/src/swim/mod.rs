@@ -192,12 +192,6 @@ impl Swim {
         }
     }
 
-    fn heard(&mut self, peer: NodeId) {
-        if let Some(link) = self.links.get_mut(&peer) {
-            link.heard = self.now;
-        }
-    }
-
     fn link_up(&mut self, peer: NodeId, dialed: bool, fx: &mut Vec<Effect>) {
         self.links.insert(peer, Link::new(self.now, dialed));
         self.asked.remove(&peer);

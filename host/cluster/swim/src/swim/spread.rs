@@ -19,13 +19,24 @@ pub(super) struct Link {
     pub(super) dialed: bool,
     /// When something came last.
     pub(super) heard: Millis,
+    /// The ping that is being timed, and when it was sent.
+    pub(super) timed_ping: Option<(u64, Millis)>,
+    /// The shortest round trip so far, in milliseconds. A queue or a stall of the peer does not lengthen it.
+    pub(super) round_trip_ms: Option<u64>,
     /// Since when it is with nobody who is a neighbour.
     pub(super) needless: Option<Millis>,
 }
 
 impl Link {
     pub(super) fn new(now: Millis, dialed: bool) -> Self {
-        Self { owed: BTreeMap::new(), dialed, heard: now, needless: None }
+        Self {
+            owed: BTreeMap::new(),
+            dialed,
+            heard: now,
+            timed_ping: None,
+            round_trip_ms: None,
+            needless: None,
+        }
     }
 }
 

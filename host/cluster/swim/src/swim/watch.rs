@@ -8,6 +8,9 @@ use numax_crdt::NodeId;
 /// How long a neighbour has to answer, in milliseconds: time to send a question three times over a bad line.
 const ANSWER_MS: u64 = 2_000;
 
+/// On a long link it has this many round trips instead.
+const ANSWER_ROUND_TRIPS: u64 = 2;
+
 /// How much longer one has whom nobody accuses yet: for each member, and at most. Every false accusation goes to all, so
 /// what they cost a node grows with the cluster. The most is time to send the question once more.
 const GRACE_MS: (u64, u64) = (8, 1_500);
@@ -25,6 +28,8 @@ pub(super) struct Asked {
     id: Option<u64>,
     /// Until when it has to answer.
     pub(super) due: Millis,
+    /// For how many milliseconds it may be silent.
+    patience_ms: u64,
 }
 
 impl Swim {
@@ -33,23 +38,42 @@ impl Swim {
         if self.asked.contains_key(&peer) {
             return;
         }
-        let linked = self.links.contains_key(&peer);
-        let (id, patience) = if linked {
+        let (id, patience) = if let Some(link) = self.links.get_mut(&peer) {
             self.questions += 1;
+            link.timed_ping.get_or_insert((self.questions, self.now));
             fx.push(Effect::Send { peer, message: Message::Ping(self.questions) });
-            (Some(self.questions), ANSWER_MS)
+            let on_long_link = ANSWER_ROUND_TRIPS * link.round_trip_ms.unwrap_or(0);
+            (Some(self.questions), on_long_link.max(ANSWER_MS * (1 + self.unwell)))
         } else {
             self.dial(peer, fx);
-            (None, LINK_MS)
+            (None, LINK_MS * (1 + self.unwell))
         };
         let accused = self.table.get(peer).is_some_and(|member| member.state() == State::Suspect);
         let grace = if accused { 0 } else { (GRACE_MS.0 * self.table.count_living() as u64).min(GRACE_MS.1) };
-        let due = self.now.plus(patience * (1 + self.unwell) + grace);
-        self.asked.insert(peer, Asked { id, due });
+        let patience_ms = patience + grace;
+        let due = self.now.plus(patience_ms);
+        self.asked.insert(peer, Asked { id, due, patience_ms });
         self.wake = self.wake.min(due);
     }
 
+    /// Bytes of a peer have arrived. Its answer or its objection may be queued behind them, so its time starts again.
+    pub(super) fn heard(&mut self, peer: NodeId) {
+        let Some(link) = self.links.get_mut(&peer) else { return };
+        link.heard = self.now;
+        if let Some(asked) = self.asked.get_mut(&peer) {
+            asked.due = self.now.plus(asked.patience_ms);
+        }
+        self.table.restart_suspicion(self.now, peer);
+    }
+
     pub(super) fn answered(&mut self, peer: NodeId, id: u64) {
+        if let Some(link) = self.links.get_mut(&peer)
+            && let Some((timed, sent)) = link.timed_ping.take_if(|(timed, _)| *timed <= id)
+            && timed == id
+        {
+            let round_trip_ms = self.now.since(sent);
+            link.round_trip_ms = Some(link.round_trip_ms.map_or(round_trip_ms, |ms| ms.min(round_trip_ms)));
+        }
         if self.asked.get(&peer).is_some_and(|asked| asked.id == Some(id)) {
             self.asked.remove(&peer);
             self.unwell = self.unwell.saturating_sub(1);

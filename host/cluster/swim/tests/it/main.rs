@@ -12,5 +12,6 @@
 mod golden;
 mod properties;
 mod reconnect;
+mod slow_links;
 mod together;
 mod world;

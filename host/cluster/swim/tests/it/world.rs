@@ -1,14 +1,13 @@
-//! Some nodes, and a network that loses nothing: a message takes ten milliseconds.
+//! Some nodes, and a network that loses nothing: a message takes ten milliseconds, unless a test sets another delay.
 
 use numax_crdt::NodeId;
 use numax_swim::{Effect, Event, Message, Millis, Profile, Report, State, Swim};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Milliseconds that a message or a dial takes.
-const AWAY: u64 = 10;
-
 pub struct World {
     pub now: u64,
+    /// Milliseconds that a message or a dial takes.
+    pub delay_ms: u64,
     pub nodes: BTreeMap<NodeId, Swim>,
     /// Pairs that have a link, the smaller id first.
     pub links: BTreeSet<(NodeId, NodeId)>,
@@ -37,6 +36,7 @@ impl World {
     pub fn new() -> Self {
         Self {
             now: 1_000_000,
+            delay_ms: 10,
             nodes: BTreeMap::new(),
             links: BTreeSet::new(),
             coming: BTreeMap::new(),
@@ -113,7 +113,7 @@ impl World {
 
     fn later(&mut self, node: NodeId, event: Event) {
         self.sent += 1;
-        self.coming.insert((self.now + AWAY, self.sent), (node, event));
+        self.coming.insert((self.now + self.delay_ms, self.sent), (node, event));
     }
 
     fn act(&mut self, node: NodeId, effect: Effect) {

@@ -21,7 +21,7 @@ use tokio_rustls::TlsStream;
 
 use super::{
     Context, LINGER,
-    record::{MAX_DATA, Record},
+    record::Record,
     streams::{Streams, malformed},
     tls_error,
 };
@@ -32,6 +32,9 @@ use crate::{
 };
 
 type Socket = TlsStream<TcpStream>;
+
+/// The bytes that are gathered for one write. A control frame cannot overtake them.
+const GATHER: usize = 12 * 1024;
 
 #[derive(Debug)]
 pub(super) struct TcpConnection {
@@ -132,7 +135,7 @@ async fn read(
 ) -> Result<std::convert::Infallible, Closed> {
     let mut input = BytesMut::new();
     loop {
-        input.reserve(2 * MAX_DATA);
+        input.reserve(2 * GATHER);
         let read = timeout(idle, socket.read_buf(&mut input)).await.map_err(|_| Closed::TimedOut)?;
         if read.map_err(|e| closed_by(&e))? == 0 {
             return Err(closed_by(&io::ErrorKind::UnexpectedEof.into()));
@@ -150,7 +153,7 @@ async fn write(shared: &Shared, mut socket: WriteHalf<Socket>, keep_alive: Durat
     loop {
         let gathered = shared.until(&shared.sendable, |streams| {
             while streams.closed.is_none()
-                && out.len() < MAX_DATA
+                && out.len() < GATHER
                 && let Some(record) = streams.next_record()
             {
                 record.encode(&mut out);

@@ -2,8 +2,11 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-/// The most data in a record that we send. It fills one TLS record, and is what a control frame waits for at most.
-pub(super) const MAX_DATA: usize = 16 * 1024 - HEAD;
+/// The bytes of a TLS record that we send, and at most of a record in it. The peer sees nothing of either until it is complete,
+/// and takes two seconds of silence for a failure. This size arrives in one second at 32 kbit/s.
+pub(super) const RECORD_BYTES: usize = 4 * 1024;
+/// The most data in a record that we send.
+pub(super) const MAX_DATA: usize = RECORD_BYTES - HEAD;
 const HEAD: usize = 4;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
