@@ -36,8 +36,8 @@ pub struct Config {
     pub compare_after_ms: u64,
     /// How long a new link may take to say hello, in milliseconds.
     pub hello_timeout_ms: u64,
-    /// How long a page of batches may take before another peer is asked too, in milliseconds. Late answers are still
-    /// used.
+    /// How long a page of batches may make no progress before another peer is asked too, in milliseconds. Late answers
+    /// are still used.
     pub pull_patience_ms: u64,
     /// After how long without a piece of it an answer is taken for lost, in milliseconds. Together with `piece_bytes` this
     /// says how slow a line may be: some 500 bytes a second.

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use numax_crdt::{Ask, CopyCount, Dot, NodeId, Read, Told, TransferState, VersionVector};
-use numax_wire::{Hello, Message, WireError};
+use numax_wire::{Class, Hello, Message, WireError};
 
 pub use numax_swim::Millis;
 
@@ -76,6 +76,13 @@ pub enum Event {
         link: LinkId,
         /// What it says.
         message: Message,
+    },
+    /// A part of a frame came. Reported a few times a second while a frame takes long.
+    Receiving {
+        /// By which link.
+        link: LinkId,
+        /// On which of its streams.
+        class: Class,
     },
     /// Bytes came that are no message.
     BadFrame {

@@ -13,7 +13,7 @@
 //!    (`routes`), to K links at most, and to fewer when links are congested (`fanout`). Push makes operations fast; it is
 //!    allowed to fail, and under load it is dropped.
 //! 2. **Repair.** Links tell each other what advanced (`news`), and a batch names what it depends on. What does not come
-//!    by itself in time (`missing`) is pulled, which also mends the tree.
+//!    by itself in time (`missing`) is pulled, which also mends the tree. A push that is only slow is waited for (`transit`).
 //! 3. **Anti-entropy** (`sync`). About once a second a random ready peer gets a digest of our version vector, and at
 //!    once when it becomes ready. Where its own differs it sends its vector.
 //!
@@ -33,6 +33,7 @@
 #![forbid(unsafe_code)]
 #![cfg_attr(not(test), warn(clippy::indexing_slicing))]
 
+mod announced;
 mod cluster;
 mod config;
 mod congestion;

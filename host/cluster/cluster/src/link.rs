@@ -1,12 +1,13 @@
 //! What is known about one connection.
 
+use crate::announced::Announced;
 use crate::congestion::Probes;
 use crate::event::{LinkId, Millis, PeerView};
 use crate::fleeting_queue::{FleetingQueue, Received};
 use crate::receipts::{OwedReceipt, PeerCopy};
 use bytes::Bytes;
 use numax_crdt::{Dot, NodeId, Origin, VersionVector};
-use numax_swim::Swim;
+use numax_swim::{State, Swim};
 use numax_wire::{Assembly, Hello, Vectors};
 use std::collections::BTreeMap;
 
@@ -29,6 +30,12 @@ pub(crate) struct Link {
     pub(crate) answered: bool,
     /// What the peer was pushed or told as news.
     pub(crate) told: VersionVector,
+    /// What another node has said that it pushes to the peer.
+    pub(crate) pushed_by_others: VersionVector,
+    /// Bytes that were pushed to the peer since the last announcement.
+    pub(crate) unannounced_bytes: usize,
+    /// What the peer is pushing to this node.
+    pub(crate) announced: Announced,
     /// The peer's aliases.
     pub(crate) aliases: Vec<Origin>,
     /// How many of our aliases the peer was told, and how many it has confirmed.
@@ -64,8 +71,10 @@ pub(crate) struct Link {
     pub(crate) fleeting_received: Received,
     /// A push was dropped, and the peer may still be catching up.
     pub(crate) dropped: bool,
-    /// When its last frame came.
+    /// When its last bytes came.
     pub(crate) heard: Millis,
+    /// When the peer may next be told that its long frame is arriving.
+    pub(crate) next_sign_of_life: Millis,
     /// Until when the link is taken to lag, since a push was dropped or one of its ends has taken a page of several.
     pub(crate) lags_until: Millis,
     pub(crate) wanted_acks: BTreeMap<Origin, WantedAck>,
@@ -158,6 +167,9 @@ impl Link {
             ahead: VersionVector::default(),
             answered: false,
             told: VersionVector::default(),
+            pushed_by_others: VersionVector::default(),
+            unannounced_bytes: 0,
+            announced: Announced::default(),
             aliases: Vec::new(),
             aliases_told: 0,
             aliases_known: 0,
@@ -176,6 +188,7 @@ impl Link {
             fleeting_received: Received::default(),
             dropped: false,
             heard: Millis(0),
+            next_sign_of_life: Millis(0),
             lags_until: Millis(0),
             wanted_acks: BTreeMap::new(),
             copy: PeerCopy::default(),
@@ -189,9 +202,12 @@ impl Link {
         self.hello.is_some()
     }
 
-    /// Whether the peer may lack a batch. A writer that has lost its own batch pulls it.
+    /// Whether the peer may lack a batch, and gets it from nobody else. A writer that has lost its own batch pulls it.
     pub(crate) fn needs_push(&self, dot: Dot) -> bool {
-        self.compared && self.peer != dot.origin.node && !self.known.covers(dot)
+        self.compared
+            && self.peer != dot.origin.node
+            && !self.known.covers(dot)
+            && !self.pushed_by_others.covers(dot)
     }
 
     /// Whether more than `queue_bytes` wait in the transport, or round trips are slow.
@@ -202,6 +218,21 @@ impl Link {
     /// Whether batches of this origin are late only because the link is full of them. A pull would put them there twice.
     pub(crate) fn carries(&self, origin: &Origin, now: Millis) -> bool {
         self.wanted_acks.get(origin).is_some_and(|wanted| wanted.is_open() && now < wanted.pushes_until)
+    }
+
+    /// Whether the peer has announced the batch after number `have`, and is still there to finish pushing it.
+    pub(crate) fn is_pushing_next(&self, origin: &Origin, have: u64, swim: &Swim, now: Millis) -> bool {
+        self.announced.brings_next(origin, have, now)
+            && swim.member(self.peer).is_none_or(|member| member.state() == State::Alive)
+    }
+
+    /// Bytes of the awaited answer have arrived. No other peer is asked for the same batches while that goes on.
+    pub(crate) fn note_answer_progress(&mut self, now: Millis, patience_ms: u64) {
+        let Some(asked) = &mut self.asked else { return };
+        asked.heard = now;
+        if asked.state_from.is_none() {
+            self.pulling_until = now.plus(patience_ms);
+        }
     }
 
     /// Pushes were not taken, so those in the link come behind a gap.

@@ -44,6 +44,10 @@ pub fn encode(message: &Message) -> Bytes {
             out.extend_from_slice(&digest.rows);
         }
         Message::Push(batches) => put_batches(&mut out, batches),
+        Message::Pushing { last, others } => {
+            put_dot(&mut out, last);
+            put_nodes(&mut out, others);
+        }
         Message::Pull { id, from } => {
             put_varint(&mut out, *id);
             out.push(u8::from(from.is_some()));
@@ -73,10 +77,7 @@ pub fn encode(message: &Message) -> Bytes {
         }
         Message::AliasesKnown(count) => put_varint(&mut out, *count as u64),
         Message::News(news) => put_news(&mut out, news),
-        Message::Prune(writers) | Message::Graft(writers) => {
-            put_varint(&mut out, writers.len() as u64);
-            writers.iter().for_each(|writer| out.extend_from_slice(&writer.0));
-        }
+        Message::Prune(writers) | Message::Graft(writers) => put_nodes(&mut out, writers),
         Message::Fleeting(message) => put_fleeting(&mut out, message),
         Message::FleetingAck(bytes) => put_varint(&mut out, *bytes),
         Message::WantAck(batch) => put_dot(&mut out, batch),
@@ -122,6 +123,7 @@ pub fn decode(frame: Bytes) -> Result<Message, DecodeError> {
         message::VECTOR => Message::Vector(VersionVector::read(&mut body)?),
         message::ROWS => Message::Rows(RowsDigest { vector: body.u64(WHAT)?, rows: body.array(WHAT)? }),
         message::PUSH => Message::Push(batches(&mut body)?),
+        message::PUSHING => Message::Pushing { last: dot(&mut body)?, others: nodes(&mut body)? },
         message::PULL => {
             let id = body.varint(WHAT)?;
             let from = if flag(&mut body)? { Some(VersionVector::read(&mut body)?) } else { None };
@@ -150,10 +152,10 @@ pub fn decode(frame: Bytes) -> Result<Message, DecodeError> {
         }
         message::ALIASES_KNOWN => Message::AliasesKnown(alias(&mut body)?),
         message::NEWS => Message::News(news(&mut body)?),
-        message::PRUNE => Message::Prune(writers(&mut body)?),
+        message::PRUNE => Message::Prune(nodes(&mut body)?),
         message::WANT_ACK => Message::WantAck(dot(&mut body)?),
         message::ACK => Message::Ack { last: dot(&mut body)?, intake: intake(&mut body)? },
-        message::GRAFT => Message::Graft(writers(&mut body)?),
+        message::GRAFT => Message::Graft(nodes(&mut body)?),
         message::FLEETING => Message::Fleeting(fleeting(&mut body)?),
         message::FLEETING_ACK => Message::FleetingAck(body.varint("bytes of fleeting messages")?),
         message::WANT_VECTOR => Message::WantVector(VersionVector::read(&mut body)?),
@@ -292,8 +294,13 @@ fn news(body: &mut Reader) -> Result<News, CodecError> {
     Ok(News { aliased, others: VersionVector::read(body)? })
 }
 
-fn writers(body: &mut Reader) -> Result<Vec<NodeId>, CodecError> {
-    const WHAT: &str = "list of writers";
+fn put_nodes(out: &mut Vec<u8>, nodes: &[NodeId]) {
+    put_varint(out, nodes.len() as u64);
+    nodes.iter().for_each(|node| out.extend_from_slice(&node.0));
+}
+
+fn nodes(body: &mut Reader) -> Result<Vec<NodeId>, CodecError> {
+    const WHAT: &str = "list of nodes";
     let count = body.count(WHAT, numax_swim::MAX_MEMBERS, size_of::<NodeId>())?;
     (0..count).map(|_| body.array(WHAT).map(NodeId)).collect()
 }

@@ -139,6 +139,13 @@ pub enum Message {
     Rows(RowsDigest),
     /// Batches that the sender has just applied, [packed](crate::Aliases::pack), in the order it applied them.
     Push(Vec<Bytes>),
+    /// Announces a [`Push`](Self::Push), and overtakes it. Optional: a node that skips it may pull the batches too.
+    Pushing {
+        /// The last batch of its origin in that push.
+        last: Dot,
+        /// The other nodes to which the sender pushes it. The receiver need not pass it on to them.
+        others: Vec<NodeId>,
+    },
     /// "Send me a page of batches from your log."
     Pull {
         /// Chosen by the sender, given back in the answer.
@@ -273,6 +280,7 @@ pub(crate) const WANT_RECEIPT: u16 = 0x8030;
 pub(crate) const RECEIPT: u16 = 0x8031;
 pub(crate) const CLAIMS: u16 = 0x8040;
 pub(crate) const TRACES: u16 = 0x8050;
+pub(crate) const PUSHING: u16 = 0x8060;
 
 impl Message {
     /// The stream that the message takes.
@@ -296,6 +304,7 @@ impl Message {
             Self::Vector(_) => VECTOR,
             Self::Rows(_) => ROWS,
             Self::Push(_) => PUSH,
+            Self::Pushing { .. } => PUSHING,
             Self::Pull { .. } => PULL,
             Self::PullState { .. } => PULL_STATE,
             Self::Piece { .. } => PIECE,

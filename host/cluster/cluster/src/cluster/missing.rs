@@ -68,8 +68,10 @@ impl Cluster {
     /// Pulls what was waited for long enough, from whoever has it.
     pub(super) fn pull_overdue(&mut self, fx: &mut Vec<Effect>) {
         let patience = PATIENCE_MS.0 + self.missing.longer_ms;
-        let pulls = self.links.values().any(|link| link.asked.is_some() || link.pulling_until > self.now);
-        let kept = if pulls { self.config.silence_ms } else { self.config.pull_patience_ms };
+        let more_is_coming = self.links.values().any(|link| {
+            link.asked.is_some() || link.pulling_until > self.now || link.announced.brings_any(self.now)
+        });
+        let kept = if more_is_coming { self.config.silence_ms } else { self.config.pull_patience_ms };
         let mut any = false;
         self.missing.origins.retain(|origin, wait| {
             let own = self.own.get(origin);
@@ -78,8 +80,14 @@ impl Cluster {
                 return own < wait.latest;
             }
             // A batch that is here waits for one of another origin, which is the one to pull. If that takes too long, the
-            // datastore may have dropped it; but while pages come, it most likely waits for them.
+            // datastore may have dropped it; but while pages or long pushes come, it most likely waits for them.
             let is_here = self.received.get(origin) > own;
+            if !is_here
+                && self.links.values().any(|link| link.is_pushing_next(origin, own, &self.swim, self.now))
+            {
+                wait.since = self.now;
+                return true;
+            }
             if self.now.since(wait.since) < if is_here { kept } else { patience }
                 || !is_here && self.links.values().any(|link| link.carries(origin, self.now))
             {

@@ -21,6 +21,7 @@ mod receipts;
 mod serve;
 mod state;
 mod sync;
+mod transit;
 
 pub use self::flow::SlowestPeer;
 
@@ -192,6 +193,7 @@ impl Cluster {
             Event::LinkDown { link } => self.forget(link, fx),
             Event::LinkRefused { link } => self.give_way(link, fx),
             Event::Frame { link, message } => self.message(link, message, fx),
+            Event::Receiving { link, class } => self.receiving(link, class, fx),
             Event::BadFrame { link, error } => self.refuse(link, error, fx),
             Event::Backlog(links) => {
                 for (link, bytes) in links {
@@ -359,6 +361,7 @@ impl Cluster {
             Message::Graft(writers) => self.set_child(link, &writers, true),
             Message::FleetingAck(bytes) => self.fleeting_ack(link, bytes, fx),
             Message::Push(batches) => self.ingest(link, batches, Source::Push, fx),
+            Message::Pushing { last, others } => self.peer_is_pushing(link, last, &others),
             Message::Pull { id, from } => self.asked(link, id, Wanted::Log(from), fx),
             Message::PullState { id, from, vectors, abridged } => {
                 self.asked(link, id, Wanted::State { from, vectors, abridged }, fx);
@@ -404,6 +407,7 @@ impl Cluster {
         }
         for link in self.links.values_mut() {
             link.probes.begin_round(self.config.congestion_bytes, self.now);
+            link.announced.prune(&self.own, self.now);
             if link.asked.take_if(|asked| asked.heard.plus(self.config.silence_ms) <= self.now).is_some() {
                 link.more = false;
                 let transfer = self.transfer.iter_mut();

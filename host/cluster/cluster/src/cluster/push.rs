@@ -1,6 +1,7 @@
 //! New batches, out and in.
 
 use super::Cluster;
+use super::transit::Pushes;
 use crate::event::{Effect, LinkId, Millis, Report};
 use crate::link::Link;
 use crate::routes::Arrival;
@@ -60,13 +61,17 @@ impl Cluster {
                 self.choose_children(*dot, |child| chosen.entry(child).or_default().push(batch));
             }
         }
-        for (link, batches) in chosen {
-            self.push_to(link, &batches, fx);
+        let all: Vec<Pushes> =
+            chosen.into_iter().filter(|(link, batches)| self.admit_push(*link, batches.len(), fx)).collect();
+        for pushes @ (link, batches) in &all {
+            self.announce(pushes, &all, fx);
+            self.push_to(*link, batches, fx);
         }
     }
 
-    fn push_to(&mut self, link: LinkId, batches: &[&(Dot, Bytes)], fx: &mut Vec<Effect>) {
-        let Some(state) = self.links.get_mut(&link) else { return };
+    /// Whether a link has room for a push of so many batches. Reports them as dropped if it has none.
+    fn admit_push(&mut self, link: LinkId, batches: usize, fx: &mut Vec<Effect>) -> bool {
+        let Some(state) = self.links.get_mut(&link) else { return false };
         // Behind a gap pushes cannot be applied, and on a slow line they would crowd out the pages that fill it.
         let mending = state.backlog > self.config.backlog_bytes / 8 || state.serving.has_more();
         let starves_page = state.serving.sending.is_some() && state.is_full(self.config.backlog_bytes);
@@ -74,9 +79,13 @@ impl Cluster {
             state.backlog > self.config.backlog_bytes || starves_page || (state.dropped && mending);
         if state.dropped {
             state.lags_until = self.now.plus(self.config.sync_interval_ms);
-            let batches = batches.len() as u64;
-            return fx.push(Effect::Report(Report::PushDropped { peer: state.peer, batches }));
+            fx.push(Effect::Report(Report::PushDropped { peer: state.peer, batches: batches as u64 }));
         }
+        !state.dropped
+    }
+
+    fn push_to(&mut self, link: LinkId, batches: &[&(Dot, Bytes)], fx: &mut Vec<Effect>) {
+        let Some(state) = self.links.get_mut(&link) else { return };
         let mut message = Vec::new();
         let mut size = 0;
         for (dot, batch) in batches {
@@ -108,6 +117,9 @@ impl Cluster {
             Ok(read) => read,
             Err(detail) => return self.malformed(link, detail, fx),
         };
+        if source == Source::Push {
+            headers.iter().for_each(|header| state.announced.note_arrival(header.dot(), self.now));
+        }
         let page = if let Source::Page(end) = source { Some(end) } else { None };
         if page.is_none() && state.ingesting > 0 && state.ingesting + bytes > self.config.ingest_bytes {
             state.lost_pushes();

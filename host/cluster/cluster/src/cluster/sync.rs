@@ -133,7 +133,13 @@ impl Cluster {
                     .filter_map(|other| self.links.get(other))
                     .any(|other| other.pulling.get(origin) > 0)
             };
-            let from: VersionVector = state.lacking(have).filter(|(origin, _)| !taken(origin)).collect();
+            let is_pushed = |origin: &Origin| {
+                self.links
+                    .values()
+                    .any(|other| other.is_pushing_next(origin, have(origin), &self.swim, self.now))
+            };
+            let from: VersionVector =
+                state.lacking(have).filter(|(origin, _)| !taken(origin) && !is_pushed(origin)).collect();
             if !from.is_empty() {
                 self.ask_for_batches(link, from, fx);
                 busy.push(link);
@@ -183,8 +189,8 @@ impl Cluster {
             return self.malformed(link, "the peer sent a response without a request".into(), fx);
         }
         let Some(state) = self.links.get_mut(&link) else { return };
-        if let Some(asked) = state.asked.as_mut().filter(|asked| asked.id == id) {
-            asked.heard = self.now;
+        if state.asked.as_ref().is_some_and(|asked| asked.id == id) {
+            state.note_answer_progress(self.now, self.config.pull_patience_ms);
         }
         let Some(answer) = state.incoming.take(id, at, of, bytes) else { return };
         let asked = state.asked.take_if(|asked| asked.id == id);

@@ -19,3 +19,4 @@ mod pushes;
 mod rounds;
 mod routes;
 mod state;
+mod transit;

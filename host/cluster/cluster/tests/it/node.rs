@@ -115,6 +115,7 @@ impl Node {
                 message,
                 Message::Members(_)
                     | Message::News(_)
+                    | Message::Pushing { .. }
                     | Message::Prune(_)
                     | Message::Graft(_)
                     | Message::Aliases { .. }

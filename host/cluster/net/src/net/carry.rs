@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeSet,
     sync::{Arc, atomic::Ordering},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use tokio::{task::JoinSet, time::timeout};
@@ -27,6 +27,9 @@ use crate::{
 
 /// How much a writer gathers before it writes: enough to fill packets, not so much that its queue's room is held long.
 const GATHER: usize = 256 * 1024;
+
+/// A frame that takes longer than this to arrive is reported, and again after each such time.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
 /// How long a stream that broke may wait for the connection's own reason before it counts as the peer's fault.
 const BROKEN_STREAM: Duration = Duration::from_secs(1);
@@ -227,12 +230,20 @@ async fn read(
 ) -> Result<(), Closed> {
     let malformed = |what: String| Closed::here(CloseCode::MALFORMED, what);
     let mut decoder = FrameDecoder::default();
+    // When the unfinished frame began, or was last reported.
+    let mut unreported_since: Option<Instant> = None;
     loop {
         let read = match decoder.finish() {
             Ok(()) => stream.read().await,
-            Err(_) => timeout(patience, stream.read())
-                .await
-                .map_err(|_| malformed("it stopped sending in the middle of a frame".into()))?,
+            Err(_) => {
+                if unreported_since.get_or_insert_with(Instant::now).elapsed() >= PROGRESS_INTERVAL {
+                    unreported_since = Some(Instant::now());
+                    events.offer(NetEvent::Receiving { link: link.id, class });
+                }
+                timeout(patience, stream.read())
+                    .await
+                    .map_err(|_| malformed("it stopped sending in the middle of a frame".into()))?
+            }
         };
         link.reads.fetch_add(1, Ordering::Relaxed);
         match read {
@@ -244,6 +255,7 @@ async fn read(
             }
         }
         while let Some(bytes) = decoder.next_frame().map_err(|e| malformed(e.to_string()))? {
+            unreported_since = None;
             if events.frame(link.id, class, bytes).await.is_err() {
                 // The shutdown has begun: keep reading so that the peer can finish, deliver nothing.
                 return drain(stream).await;

@@ -53,6 +53,13 @@ pub enum NetEvent {
         /// The whole frame without its length.
         bytes: Bytes,
     },
+    /// More of a frame has arrived that takes long. Comes up to four times a second for each class, and may be omitted.
+    Receiving {
+        /// On which link.
+        link: u64,
+        /// In which class.
+        class: u8,
+    },
     /// All addresses that discovery knows now.
     Contacts(Vec<PeerAddr>),
     /// A node of the cluster answered at an address that was dialled. Comes before the `LinkUp` of a new link.
@@ -194,10 +201,10 @@ impl EventSender {
         self.put(&self.control, 0, event).await
     }
 
-    /// A report never waits: one that does not fit is lost, and the failure will be reported again. Whether it fitted.
-    pub(super) fn report(&self, report: Report) -> bool {
+    /// Hands over an event that will be repeated, without waiting. Returns whether it fitted.
+    pub(super) fn offer(&self, event: NetEvent) -> bool {
         let room = Arc::clone(&self.control.free).try_acquire_many_owned(self.control.cost(0));
-        room.is_ok_and(|room| self.events.send((NetEvent::Report(report), room)).is_ok())
+        room.is_ok_and(|room| self.events.send((event, room)).is_ok())
     }
 
     async fn put(&self, room: &Room, length: usize, event: NetEvent) -> Result<(), Gone> {

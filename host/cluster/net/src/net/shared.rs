@@ -12,7 +12,7 @@ use numax_crdt::NodeId;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
-    Direction, NetConfig, Problem, Report,
+    Direction, NetConfig, NetEvent, Problem, Report,
     contacts::Contacts,
     events::EventSender,
     link::{self, Link},
@@ -257,6 +257,8 @@ impl Shared {
 
     fn admit(&self, report: Report) -> bool {
         self.lately().note(&report, Instant::now());
-        self.reporter.admit(report, Instant::now()).is_some_and(|report| self.events.report(report))
+        self.reporter
+            .admit(report, Instant::now())
+            .is_some_and(|report| self.events.offer(NetEvent::Report(report)))
     }
 }

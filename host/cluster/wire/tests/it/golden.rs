@@ -59,6 +59,11 @@ fn version_1_keeps_its_bytes() {
     check(Message::Inspected { id: 7, body: "{}".into() }, "02 8021 07 027b7d");
     check(Message::Claims("ab".into()), "00 8040 6162");
     check(Message::Traces("ab".into()), "01 8050 6162");
+    let last = numax_crdt::Dot { origin: Origin { node: NodeId([0x11; 32]), start: 7 }, seq: 300 };
+    check(
+        Message::Pushing { last, others: vec![NodeId([0x22; 32])] },
+        &format!("00 8060 {} 0000000000000007 ac02 01 {}", "11".repeat(32), "22".repeat(32)),
+    );
     check(Message::Push(vec![Bytes::from_static(b"ab"), Bytes::from_static(b"c")]), "01 0005 02 026162 0163");
     check(Message::Pull { id: 200, from: Some(vector()) }, &format!("00 0006 c801 01 {vv}"));
     check(Message::Pull { id: 200, from: None }, "00 0006 c801 00");

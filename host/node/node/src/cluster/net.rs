@@ -3,7 +3,7 @@
 use numax_cluster::{Event, LinkId};
 use numax_crdt::NodeId;
 use numax_net::{CloseCode, Closed, NetEvent, NetHandle, PeerAddr};
-use numax_wire::WireError;
+use numax_wire::{Class, WireError};
 
 use super::members::Members;
 
@@ -31,6 +31,9 @@ pub(super) fn event(event: NetEvent, members: &Members) -> Option<Event> {
                     Event::BadFrame { link, error }
                 }
             })
+        }
+        NetEvent::Receiving { link, class } => {
+            Some(Event::Receiving { link: LinkId(link), class: Class::from_u8(class)? })
         }
         NetEvent::Contacts(all) => Some(Event::Contacts(all.iter().map(ToString::to_string).collect())),
         NetEvent::Found { address, peer } => Some(Event::Found { address: address.to_string(), peer }),
