@@ -15,7 +15,7 @@ use super::{
     link::Link,
     outbox::Outgoing,
     own_revocation,
-    ready::{self, Listener, Ready, Speaker},
+    ready::{self, Ready, Speaker},
     shared::{Registered, Shared},
     vouch,
 };
@@ -47,7 +47,7 @@ pub(super) fn start(
 ) {
     if let Some(registered) = shared.register(&connection, heard.instance, said.is_some()) {
         own_revocation::note_link(shared);
-        shared.tasks.spawn(run(Arc::clone(shared), registered, connection, said, heard.rest));
+        shared.tasks.spawn(run(Arc::clone(shared), registered, connection, said, heard));
     }
 }
 
@@ -57,7 +57,7 @@ async fn run(
     Registered { link, outgoing, before }: Registered,
     connection: Arc<dyn Connection>,
     said: Option<Speaker>,
-    heard: Listener,
+    heard: Ready,
 ) {
     let said = match said {
         Some(speaker) => Ok(speaker),
@@ -66,13 +66,13 @@ async fn run(
     };
     let _telling =
         said.map(|speaker| AbortOnDropHandle::new(tokio::spawn(vouch::tell(Arc::clone(&shared), speaker))));
-    shared.spawn(vouch::listen(Arc::clone(&shared), Arc::clone(&link), Arc::clone(&connection), heard));
+    shared.spawn(vouch::listen(Arc::clone(&shared), Arc::clone(&link), Arc::clone(&connection), heard.rest));
     if let Some(before) = before {
         before.cancelled().await;
     }
     let up = NetEvent::LinkUp { link: link.id, peer: link.peer, addr: link.addr, dialed: link.dialed };
     let reason = match shared.events.signal(up).await {
-        Ok(()) => carry(&shared, &link, &connection, outgoing).await,
+        Ok(()) => carry(&shared, &link, &connection, outgoing, heard.reads_zstd).await,
         Err(_) => Closed::here(CloseCode::SHUTDOWN, "shutting down"),
     };
     if shared.trust.borrow().revoked.contains(link.peer) {
@@ -97,11 +97,13 @@ async fn carry(
     link: &Arc<Link>,
     connection: &Arc<dyn Connection>,
     outgoing: Vec<Outgoing>,
+    compresses: bool,
 ) -> Closed {
     let drain = shared.config.timing.drain;
     let mut writers = JoinSet::new();
     for (class, outgoing) in (0..CLASSES).zip(outgoing) {
-        writers.spawn(write(class, outgoing, Arc::clone(connection), link.ending.clone()));
+        let encoder = FrameEncoder::new(compresses);
+        writers.spawn(write(class, outgoing, encoder, Arc::clone(connection), link.ending.clone()));
     }
     let mut readers = JoinSet::new();
     readers.spawn(read_all(
@@ -143,11 +145,11 @@ fn why(link: &Link) -> Closed {
 async fn write(
     class: u8,
     mut outgoing: Outgoing,
+    mut encoder: FrameEncoder,
     connection: Arc<dyn Connection>,
     ending: CancellationToken,
 ) {
     let mut stream = None;
-    let mut encoder = FrameEncoder::default();
     let mut held = Vec::new();
     loop {
         let first = tokio::select! {

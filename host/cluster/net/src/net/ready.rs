@@ -1,8 +1,8 @@
 //! The link's own stream, and the exchange on it that begins a link.
 //!
 //! Each frame begins with a byte for its kind. The first is READY: the instance, a number that a process draws at its start
-//! (`u64`), and the cluster's name behind its length (`u8`). More bytes may follow in later versions and are ignored. The
-//! other frames are those of [`super::vouch`].
+//! (`u64`), the cluster's name behind its length (`u8`), and a byte of flags, which 0.2.2 omits. More bytes may follow in
+//! later versions and are ignored. The other frames are those of [`super::vouch`].
 
 use std::sync::Arc;
 
@@ -18,6 +18,8 @@ use crate::{
 /// The class of the link's own stream.
 const LINK_CLASS: u8 = 255;
 const READY: u8 = 1;
+/// The flag of READY that says that its sender reads compressed frames.
+const READS_ZSTD: u8 = 1;
 /// Both nodes log this. A peer shows only the first 200 characters.
 const TOO_OLD: &str = "a pre-release numax (such as commit 57b55d5) is too old for this cluster; stop that node, install \
                        a current release and run `numax migrate`";
@@ -35,6 +37,7 @@ pub(super) struct Listener {
 pub(super) struct Ready {
     pub(super) instance: u64,
     pub(super) cluster: ClusterName,
+    pub(super) reads_zstd: bool,
     pub(super) rest: Listener,
 }
 
@@ -73,7 +76,8 @@ pub(super) async fn say(
     let mut speaker = Speaker(connection.open(LINK_CLASS).await?);
     let name = cluster.to_string();
     let length = u8::try_from(name.len()).unwrap_or(u8::MAX);
-    match speaker.send(READY, &[&instance.to_be_bytes()[..], &[length], name.as_bytes()].concat()).await {
+    let body = [&instance.to_be_bytes()[..], &[length], name.as_bytes(), &[READS_ZSTD]].concat();
+    match speaker.send(READY, &body).await {
         Ok(()) => Ok(speaker),
         Err(_) => Err(connection.closed().await),
     }
@@ -94,16 +98,17 @@ pub(super) async fn hear(connection: &Arc<dyn Connection>) -> Result<Ready, Clos
         connection.close(closed.clone());
         return Err(closed);
     }
-    let (instance, cluster) =
+    let (instance, cluster, flags) =
         decode(&frame).ok_or_else(|| malformed(connection, "its READY message is invalid"))?;
-    Ok(Ready { instance, cluster, rest })
+    Ok(Ready { instance, cluster, reads_zstd: flags & READS_ZSTD != 0, rest })
 }
 
-pub(crate) fn decode(frame: &[u8]) -> Option<(u64, ClusterName)> {
+pub(crate) fn decode(frame: &[u8]) -> Option<(u64, ClusterName, u8)> {
     let (instance, rest) = frame.strip_prefix(&[READY])?.split_first_chunk()?;
     let (length, rest) = rest.split_first()?;
-    let name = str::from_utf8(rest.get(..usize::from(*length))?).ok()?;
-    Some((u64::from_be_bytes(*instance), name.parse().ok()?))
+    let (name, rest) = rest.split_at_checked(usize::from(*length))?;
+    let cluster = str::from_utf8(name).ok()?.parse().ok()?;
+    Some((u64::from_be_bytes(*instance), cluster, rest.first().copied().unwrap_or(0)))
 }
 
 /// Closes a connection whose peer does not keep to the format.

@@ -15,6 +15,7 @@ mod legacy;
 mod manager;
 mod refusals;
 mod rogue;
+mod slow_links;
 mod support;
 mod tcp;
 mod trust;

@@ -9,7 +9,7 @@ use numax_net::{
     discovery::StaticDiscovery,
 };
 
-use crate::support::{Cluster, LONG, Node, over_both};
+use crate::support::{Cluster, LONG, Node, noise, over_both};
 
 over_both!(
     frames_of_every_class_and_size_arrive_whole_and_in_order,
@@ -261,7 +261,7 @@ async fn a_slow_peer_holds_up_nobody(cluster: Cluster) {
     let (to_quick, ..) = server.up().await;
 
     // The slow one takes nothing: its own queue, the stream's window and the server's queue fill up, then it is said so.
-    let frame = Bytes::from(vec![1; 50_000]);
+    let frame = noise(50_000);
     let filled = async {
         loop {
             match server.net.send(to_slow, 1, frame.clone()) {

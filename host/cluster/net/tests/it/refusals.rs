@@ -196,12 +196,13 @@ async fn certified_nodes_that_send_garbage() {
     cluster.credentials("mad");
     let mad = cluster.datastore("mad");
     let ready = READY.to_vec();
-    let streams: [(&[&[u8]], &str); 9] = [
+    let streams: [(&[&[u8]], &str); 10] = [
         (&[&[9, 9, 9]], "began with a stream of class 9"),
         (&[&[255, 0, 0, 0, 0]], "an empty frame"),
         (&[&[255, 0, 0, 0, 2, 1, 1]], "READY message is invalid"),
         (&[&[255, 0, 0]], "ended early"),
-        (&[&ready, &[1, 0xff, 0xff, 0xff, 0xff]], "4294967295 bytes"),
+        (&[&ready, &[1, 0x7f, 0xff, 0xff, 0xff]], "2147483647 bytes"),
+        (&[&ready, &[1, 0x80, 0, 0, 1, 9]], "compressed frame that cannot be read"),
         (&[&ready, &[1, 0, 0, 0, 0]], "an empty frame"),
         (&[&ready, &[1, 0, 0, 0, 9, 1]], "ended inside a frame"),
         (&[&ready, &[77, 0, 0, 0, 1, 1]], "class 77"),

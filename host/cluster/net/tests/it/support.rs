@@ -220,3 +220,8 @@ pub fn issue_for_a_day(ca_dir: &Path, datastore: &Path, from: SystemTime) {
     .unwrap();
     std::fs::write(identity.join(numax_net::AUTHORITY_FILE), certificate).unwrap();
 }
+
+/// Bytes that do not compress.
+pub fn noise(length: usize) -> bytes::Bytes {
+    (0..).flat_map(|number| numax_crdt::mix(number).to_le_bytes()).take(length).collect()
+}
