@@ -40,5 +40,5 @@ pub use net::{
 };
 pub use peer_addr::{PeerAddr, PeerAddrError};
 pub use tls::{ALPN, Refusal, Role};
-pub use transport::{Protocol, TransportSettings};
+pub use transport::{Congestion, Protocol, TransportSettings};
 pub use trust::{REVOKED_FILE, Retirement, Revocations, store_revocations, stored_revocations};

@@ -180,8 +180,8 @@ settings! {
     cluster: Option<ClusterName>, ["network", "cluster", "NX_CLUSTER", "--cluster", "NAME"];
     /// Transport for peer connections: both, quic, tcp
     transport: Transport = "both", ["network", "transport", "NX_TRANSPORT", "--transport", "WHICH"];
-    /// Congestion control for what this node sends over QUIC; bbr is faster with packet loss, but starves other traffic: cubic, bbr
-    congestion_control: CongestionControl = "cubic",
+    /// Congestion control for what this node sends over QUIC; cubic is slow with packet loss, and bbr starves other traffic: tolerant, cubic, bbr
+    congestion_control: CongestionControl = "tolerant",
         ["network", "congestion_control", "NX_CONGESTION_CONTROL", "--congestion-control", "WHICH"];
     /// Address of a peer to connect to (repeatable)
     peers: Vec<PeerAddr>, ["network", "peers", "NX_PEERS", "--peer", "[NODEID@]ADDR"];

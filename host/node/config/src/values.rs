@@ -317,7 +317,9 @@ words! {
 words! {
     /// How QUIC decides how fast to send.
     CongestionControl {
-        /// Cubic, the default.
+        /// Cubic that does not slow down for random loss. The default.
+        Tolerant = "tolerant",
+        /// Cubic.
         Cubic = "cubic",
         /// BBR.
         Bbr = "bbr",

@@ -24,7 +24,7 @@ use numax_crdt::NodeId;
 pub(crate) use half_open::HalfOpen;
 pub use half_open::HalfOpenPermit;
 pub(crate) use race::Race;
-pub use settings::{Protocol, TransportSettings};
+pub use settings::{Congestion, Protocol, TransportSettings};
 pub(crate) use tcp::accept;
 
 use crate::{close::Closed, tls::Refusal};

@@ -3,6 +3,7 @@
 mod connection;
 mod settings;
 mod tasks;
+mod tolerant;
 
 use parking_lot::Mutex;
 use std::{

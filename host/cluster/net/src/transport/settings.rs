@@ -29,13 +29,24 @@ impl Protocol {
     }
 }
 
+/// How QUIC decides how fast to send.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Congestion {
+    /// Cubic that does not slow down for random loss.
+    Tolerant,
+    /// Cubic.
+    Cubic,
+    /// quinn's experimental BBR.
+    Bbr,
+}
+
 /// What can be chosen about transports.
 #[derive(Debug, Clone)]
 pub struct TransportSettings {
     /// The only protocol to listen and dial with; `None` is both.
     pub only: Option<Protocol>,
-    /// Whether QUIC uses BBR for congestion control, instead of Cubic.
-    pub uses_bbr: bool,
+    /// The congestion control of QUIC.
+    pub congestion: Congestion,
     /// How long a dial tries one protocol before it also tries the other. 250 ms, as in RFC 8305.
     pub head_start: Duration,
     /// A packet is sent after this long without one, so that a living peer is never taken for dead. 5 s.
@@ -50,7 +61,7 @@ impl Default for TransportSettings {
     fn default() -> Self {
         Self {
             only: None,
-            uses_bbr: false,
+            congestion: Congestion::Tolerant,
             head_start: Duration::from_millis(250),
             keep_alive: Duration::from_secs(5),
             idle: Duration::from_secs(15),

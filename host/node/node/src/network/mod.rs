@@ -9,7 +9,9 @@ use std::time::SystemTime;
 use numax_api_types::Trouble;
 use numax_config::{CongestionControl, NodeConfig, Transport};
 use numax_net::ca::days_left;
-use numax_net::{ClusterName, Net, NetConfig, NetEvents, NetHandle, PeerAddr, Protocol, Troubles};
+use numax_net::{
+    ClusterName, Congestion, Net, NetConfig, NetEvents, NetHandle, PeerAddr, Protocol, Troubles,
+};
 use numax_tasks::spawn_blocking;
 use tokio::sync::watch::Receiver;
 
@@ -74,7 +76,11 @@ fn start_blocking(
         Transport::Quic => Some(Protocol::Quic),
         Transport::Tcp => Some(Protocol::Tcp),
     };
-    settings.transport.uses_bbr = config.congestion_control.value == CongestionControl::Bbr;
+    settings.transport.congestion = match config.congestion_control.value {
+        CongestionControl::Tolerant => Congestion::Tolerant,
+        CongestionControl::Cubic => Congestion::Cubic,
+        CongestionControl::Bbr => Congestion::Bbr,
+    };
     let (net, events) = Net::start(settings)?;
     sources.into_iter().for_each(|source| net.discover(source));
     net.spawn(follow_allow_list(net.clone(), in_force));

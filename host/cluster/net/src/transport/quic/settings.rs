@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use quinn::congestion::BbrConfig;
+use quinn::congestion::{BbrConfig, CubicConfig};
 use quinn::{IdleTimeout, ServerConfig, TransportConfig, VarInt};
 
-use crate::TransportSettings;
+use super::tolerant::TolerantFactory;
+use crate::{Congestion, TransportSettings};
 
 /// What one stream may have under way: 2 MiB is a gigabit at 16 ms, and fills a frame of the usual size in one round trip.
 const STREAM_WINDOW: u32 = 2 * 1024 * 1024;
@@ -38,9 +39,11 @@ impl TransportSettings {
         config.receive_window(VarInt::from_u32(CONNECTION_WINDOW));
         config.send_window(u64::from(CONNECTION_WINDOW));
         config.datagram_receive_buffer_size(None);
-        if self.uses_bbr {
-            config.congestion_controller_factory(Arc::new(BbrConfig::default()));
-        }
+        config.congestion_controller_factory(match self.congestion {
+            Congestion::Tolerant => Arc::new(TolerantFactory),
+            Congestion::Cubic => Arc::new(CubicConfig::default()),
+            Congestion::Bbr => Arc::new(BbrConfig::default()),
+        });
         Arc::new(config)
     }
 }
