@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock};
 
 use axum::Router;
-use axum::middleware::from_fn_with_state;
+use axum::middleware::{from_fn, from_fn_with_state};
 use numax_api_types::{RuntimeControl, RuntimeIntrospection};
 use numax_os::local_socket::Listener;
 use numax_os::ports::{OwnPort, Protocol};
@@ -16,6 +16,7 @@ use tokio::task::AbortHandle;
 
 use crate::access::{self, Access};
 use crate::api::{self, Caller};
+use crate::compress;
 use crate::key::Key;
 use crate::serve;
 use crate::token::Token;
@@ -79,7 +80,7 @@ impl Observed {
     pub async fn listen(at: SocketAddr, node: Arc<dyn RuntimeIntrospection>) -> io::Result<Self> {
         let listener = TcpListener::bind(at).await?;
         let address = listener.local_addr()?;
-        let router = api::public_router(node);
+        let router = api::public_router(node).layer(from_fn(compress::gzip));
         let answer = move |stream| serve::public(stream, router.clone());
         let _port = OwnPort::new(Protocol::Tcp, address);
         Ok(Self {

@@ -12,6 +12,7 @@ mod api;
 mod browser;
 mod client;
 mod commands;
+mod compress;
 mod door;
 mod key;
 mod recent;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::middleware::from_fn_with_state;
+use axum::middleware::{from_fn, from_fn_with_state};
 use numax_api_types::RuntimeControl;
 use numax_os::ports::{OwnPort, Protocol};
 use tokio::net::{TcpListener, TcpStream};
@@ -17,7 +17,7 @@ use crate::access::{self, Access};
 use crate::api::{self, Caller};
 use crate::tls::{Reloading, TlsFiles};
 use crate::token::Token;
-use crate::{browser, serve};
+use crate::{browser, compress, serve};
 
 /// Clients connect before they authenticate, and must not use up the file descriptors that storage needs.
 const MAX_CONNECTIONS: usize = 128;
@@ -104,7 +104,8 @@ impl ApiListener {
         let listener = TcpListener::bind(config.listen).await?;
         let address = listener.local_addr()?;
         let url = format!("{}://{address}{path}", if tls.is_some() { "https" } else { "http" });
-        let router = guarded(Access::new(config.token, config.read_token, config.hosts));
+        let router = guarded(Access::new(config.token, config.read_token, config.hosts))
+            .layer(from_fn(compress::gzip));
         let serve = move |stream| connection(stream, tls.clone(), router.clone());
         let task = tokio::spawn(serve::all(listener, MAX_CONNECTIONS, serve)).abort_handle();
         Ok(Self { url, _port: OwnPort::new(Protocol::Tcp, address), task })

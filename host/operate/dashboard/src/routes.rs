@@ -1,6 +1,5 @@
-//! The routes, with their response headers and compression.
+//! The routes, with their response headers.
 
-use std::io::Write;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,8 +10,6 @@ use axum::middleware::map_response;
 use axum::response::{Html, IntoResponse, Redirect, Response, Result};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
-use flate2::Compression;
-use flate2::write::GzEncoder;
 use maud::Markup;
 use numax_admin::Viewer;
 use numax_api_types::{Problem, RuntimeControl};
@@ -59,9 +56,9 @@ impl App {
 pub(crate) fn router(attached: Attached, libraries: Libraries) -> Router {
     Router::new()
         .route("/", get(async || Redirect::to("cluster")))
-        .route("/app.css", get(move |headers| asset(headers, "text/css", libraries.style())))
-        .route("/app.js", get(move |headers| asset(headers, "text/javascript", libraries.script())))
-        .route("/icon.svg", get(|headers| asset(headers, "image/svg+xml", ICON.to_owned())))
+        .route("/app.css", get(async move || asset("text/css", libraries.style())))
+        .route("/app.js", get(async move || asset("text/javascript", libraries.script())))
+        .route("/icon.svg", get(async || asset("image/svg+xml", ICON.to_owned())))
         .route("/{view}", get(page))
         .route("/live/{view}", get(stream))
         // A comparison changes no data, so the read-only token may start one.
@@ -80,7 +77,6 @@ async fn page(
     Extension(viewer): Extension<Viewer>,
     view: Result<Path<View>, PathRejection>,
     Query(params): Query<Params>,
-    headers: HeaderMap,
 ) -> Result<Response> {
     let Path(view) = view.map_err(|_| NOT_FOUND)?;
     let node = app.node()?;
@@ -99,7 +95,7 @@ async fn page(
         is_admin: viewer.is_admin(),
         asset_version: app.asset_version,
     };
-    Ok((status, compressed(headers, "text/html", page.render().into_string()).await).into_response())
+    Ok((status, Html(page.render().into_string())).into_response())
 }
 
 async fn stream(
@@ -168,30 +164,12 @@ fn status_of<T>(result: &Result<T, Problem>) -> StatusCode {
     }
 }
 
-async fn asset(headers: HeaderMap, media_type: &'static str, body: String) -> Response {
-    let cached = [(header::CACHE_CONTROL, "private, max-age=31536000, immutable")];
-    (cached, compressed(headers, media_type, body).await).into_response()
-}
-
-async fn compressed(request: HeaderMap, media_type: &str, body: String) -> Response {
+fn asset(media_type: &'static str, body: String) -> Response {
     let headers = [
         (header::CONTENT_TYPE, format!("{media_type}; charset=utf-8")),
-        (header::VARY, "accept-encoding".to_owned()),
+        (header::CACHE_CONTROL, "private, max-age=31536000, immutable".to_owned()),
     ];
-    let accepted =
-        request.get(header::ACCEPT_ENCODING).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    if !accepted.split(',').any(|encoding| encoding.trim() == "gzip") {
-        return (headers, body).into_response();
-    }
-    let gzip = move || {
-        let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
-        encoder.write_all(body.as_bytes())?;
-        encoder.finish()
-    };
-    match tokio::task::spawn_blocking(gzip).await {
-        Ok(Ok(bytes)) => (headers, [(header::CONTENT_ENCODING, "gzip")], bytes).into_response(),
-        _ => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
-    }
+    (headers, body).into_response()
 }
 
 async fn add_default_headers(mut response: Response) -> Response {

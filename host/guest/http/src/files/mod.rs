@@ -1,4 +1,4 @@
-//! Static files, with conditional and range requests.
+//! Static files, with compression, and with conditional and range requests.
 //!
 //! Only regular files inside the folder are served, wherever a name or a link leads. Hidden files are not served.
 
@@ -14,7 +14,9 @@ use content::empty;
 use http::header::{self, HeaderValue};
 use http::request::Parts;
 use http::{HeaderMap, Method, Response, StatusCode, Uri};
+use http_body_util::BodyExt;
 use media_type::media_type;
+use numax_gzip::GzipBody;
 use numax_os::files::{Stamp, open_canonical, version};
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
@@ -137,6 +139,8 @@ impl Found {
 struct Stored {
     path: PathBuf,
     state: State,
+    /// Whether it is sent compressed. That representation has an entity tag of its own.
+    is_gzip: bool,
 }
 
 /// What changes with a file's content.
@@ -161,12 +165,23 @@ impl Stored {
     /// Both paths must be free of links.
     fn at(folder: &Path, path: PathBuf) -> Option<Stored> {
         let about = std::fs::metadata(&path).ok().filter(Metadata::is_file)?;
-        path.starts_with(folder).then(|| Stored { path, state: State::of(&about) })
+        path.starts_with(folder).then(|| Stored { path, state: State::of(&about), is_gzip: false })
     }
 
     fn answer(self, headers: &HeaderMap, bodiless: bool, readers: Readers) -> io::Result<Response<FileBody>> {
         let kind = HeaderValue::from_static(media_type(&self.path));
-        let mut response = content::answer(self, kind, headers, bodiless, readers)?;
+        let gains = numax_gzip::gains(&kind, Some(self.state.length));
+        // A range counts the bytes of the file as it is stored.
+        let is_gzip = gains && numax_gzip::is_accepted(headers) && !headers.contains_key(header::RANGE);
+        let mut response = content::answer(Stored { is_gzip, ..self }, kind, headers, bodiless, readers)?;
+        if gains {
+            numax_gzip::mark_negotiated(response.headers_mut());
+        }
+        if is_gzip && response.status() == StatusCode::OK && numax_gzip::mark_encoded(response.headers_mut())
+        {
+            response.headers_mut().remove(header::ACCEPT_RANGES);
+            response = response.map(|body| GzipBody::new(body).boxed_unsync());
+        }
         // A browser keeps it, and asks whether it is still the same: a new version is there at once.
         response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
         Ok(response)
@@ -179,7 +194,8 @@ impl Content for Stored {
     }
 
     fn etag(&self) -> String {
-        format!("{:x}-{:x}", self.state.version, self.state.length)
+        let coding = if self.is_gzip { "-gzip" } else { "" };
+        format!("{:x}-{:x}{coding}", self.state.version, self.state.length)
     }
 
     fn aborted(&self, error: &io::Error) {

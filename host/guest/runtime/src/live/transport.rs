@@ -4,11 +4,13 @@ use super::backlog::Backlog;
 use super::close::Close;
 use super::doubt::Doubt;
 use bytes::{Buf, Bytes};
+use numax_gzip::Encoder;
 use numax_http::Io;
 use numax_http::websocket::WebSocket;
 use numax_yjs_protocols::Frame;
 use numax_yjs_protocols::hocuspocus::Address;
 use serde_json::json;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -47,7 +49,7 @@ pub(crate) enum Output {
 
 enum Protocol {
     WebSocket(Box<WebSocket>),
-    EventStream(Box<dyn Io>),
+    EventStream(Box<EventStream>),
     /// One document of a hocuspocus socket.
     Hocuspocus {
         address: Arc<Address>,
@@ -56,13 +58,41 @@ enum Protocol {
     },
 }
 
+/// The body of a response with server-sent events.
+struct EventStream {
+    io: Box<dyn Io>,
+    gzip: Option<Encoder>,
+}
+
+impl EventStream {
+    async fn send(&mut self, mut event: impl Buf) -> io::Result<()> {
+        match &mut self.gzip {
+            None => self.io.write_all_buf(&mut event).await?,
+            Some(encoder) => {
+                while event.has_remaining() {
+                    self.io.write_all(&encoder.encode(&mut event)).await?;
+                }
+            }
+        }
+        self.io.flush().await
+    }
+
+    async fn close(mut self) -> io::Result<()> {
+        if let Some(encoder) = self.gzip {
+            self.io.write_all(&encoder.finish()).await?;
+        }
+        self.io.shutdown().await
+    }
+}
+
 impl Transport {
     pub(crate) fn websocket(socket: WebSocket) -> Transport {
         Transport::new(Protocol::WebSocket(Box::new(socket)))
     }
 
-    pub(crate) fn event_stream(stream: Box<dyn Io>) -> Transport {
-        Transport::new(Protocol::EventStream(stream))
+    pub(crate) fn event_stream(io: Box<dyn Io>, is_gzip: bool) -> Transport {
+        let gzip = is_gzip.then(Encoder::default);
+        Transport::new(Protocol::EventStream(Box::new(EventStream { io, gzip })))
     }
 
     pub(crate) fn hocuspocus(
@@ -95,7 +125,7 @@ impl Transport {
                 input.recv().await.ok_or_else(|| Close::new(Close::GONE, ""))
             }
             Protocol::EventStream(stream) => {
-                stream.read_u8().await?;
+                stream.io.read_u8().await?;
                 Err(Close::new(Close::INVALID, "an event stream takes no input"))
             }
         }
@@ -178,8 +208,7 @@ impl Transport {
             }
             Protocol::EventStream(stream) => {
                 self.is_within_event = true;
-                stream.write_all_buf(&mut Buf::chain(prefix.as_bytes(), message).chain(&b"\n\n"[..])).await?;
-                stream.flush().await?;
+                stream.send(Buf::chain(prefix.as_bytes(), message).chain(&b"\n\n"[..])).await?;
                 self.is_within_event = false;
             }
         }
@@ -209,8 +238,8 @@ impl Transport {
                 Protocol::EventStream(mut stream) => {
                     let retry = rand::random_range(RETRY_MS);
                     let event = json!({ "closed": code, "reason": reason });
-                    stream.write_all(format!("retry: {retry}\ndata: {event}\n\n").as_bytes()).await?;
-                    stream.shutdown().await
+                    stream.send(format!("retry: {retry}\ndata: {event}\n\n").as_bytes()).await?;
+                    stream.close().await
                 }
             }
         };

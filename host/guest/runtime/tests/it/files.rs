@@ -108,6 +108,33 @@ async fn nothing_else_of_the_machine_is_served() {
 }
 
 #[tokio::test]
+async fn long_text_files_are_compressed_for_a_client_that_accepts_it() {
+    const GZIP: &str = "accept-encoding: gzip\r\n";
+    let node = Node::new();
+    let folder = folder();
+    let text = "console.log('hello');\n".repeat(10_000);
+    for name in ["public/app.js", "public/photo.png"] {
+        fs::write(folder.path().join(name), &text).unwrap();
+    }
+    let server = web(&node, "files-gzip", folder.path()).await;
+    let addr = server.addr();
+    let packed = ask(addr, "GET", "/app.js", GZIP).await;
+    assert_eq!((header(&packed, "content-encoding"), header(&packed, "vary")), ("gzip", "accept-encoding"));
+    assert!(packed.body.len() < text.len() / 10);
+    assert!(std::io::read_to_string(flate2::read::GzDecoder::new(&packed.body[..])).unwrap() == text);
+    let head = ask(addr, "HEAD", "/app.js", GZIP).await;
+    assert_eq!((header(&head, "content-encoding"), header(&head, "content-length")), ("gzip", ""));
+
+    let known = format!("if-none-match: {}\r\n", header(&packed, "etag"));
+    assert_eq!(ask(addr, "GET", "/app.js", &format!("{GZIP}{known}")).await.status(), 304);
+    let plain = ask(addr, "GET", "/app.js", &known).await;
+    assert!(plain.text() == text && header(&plain, "vary") == "accept-encoding");
+    assert_eq!(ask(addr, "GET", "/app.js", &format!("{GZIP}range: bytes=0-6\r\n")).await.text(), "console");
+    assert!(ask(addr, "GET", "/photo.png", GZIP).await.text() == text);
+    assert_eq!(ask(addr, "GET", "/digits.txt", GZIP).await.text(), "0123456789");
+}
+
+#[tokio::test]
 async fn browsers_keep_files_and_ask_for_parts() {
     let node = Node::new();
     let folder = folder();

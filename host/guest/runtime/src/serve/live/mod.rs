@@ -155,6 +155,9 @@ impl Live {
             }
         };
 
+        let is_gzip = !is_websocket
+            && numax_gzip::is_accepted(&request.headers)
+            && numax_gzip::mark_encoded(&mut head.headers);
         let max_message = if plan.edit.is_some() { MAX_DOCUMENT } else { MAX_BODY };
         let stop = self.stop.child_token();
         let last_id = last_event_id(&request);
@@ -166,7 +169,7 @@ impl Live {
                     let reserve = Box::new(move |bytes: usize| buffer.resize(bytes as u64));
                     Transport::websocket(WebSocket::new(stream, max_message, reserve).await)
                 } else {
-                    Transport::event_stream(stream)
+                    Transport::event_stream(stream, is_gzip)
                 };
                 let close = tokio::select! {
                     Err(close) = connection.run(&mut client, body, last_id) => close,

@@ -1,10 +1,13 @@
 //! `live.follow` and `live.listen`.
 
 use super::client::{UPGRADE, open, set, start};
+use crate::client::Client;
 use crate::node::{Elsewhere, Node, key, soon};
 use numax_replica::Place;
 use numax_runtime::Message;
 use serde_json::{Value, json};
+use std::io::Write;
+use tokio::io::AsyncReadExt;
 
 fn row(field: &str, value: Value) -> Value {
     json!({ "family": "maps", "key": "live:m", "field": field, "value": value })
@@ -36,6 +39,34 @@ async fn a_feed_sends_rows_and_then_changes_without_an_instance() {
             .await;
         assert_eq!(feed.event().await["rows"], json!([row("c", "far".into())]));
     }
+}
+
+#[tokio::test]
+async fn a_feed_is_compressed_for_a_client_that_accepts_it_and_each_event_arrives_at_once() {
+    let node = Node::new();
+    let server = start(&node).await;
+    let text = "in stock, ".repeat(20_000);
+    set(&node, "a", text.clone()).await;
+    let mut client = Client::connect(server.addr()).await;
+    client.send("GET /live/feed HTTP/1.1\r\nhost: test\r\naccept-encoding: br, gzip\r\n\r\n").await;
+    assert_eq!(client.head().await.unwrap().header("content-encoding"), Some("gzip"));
+    let mut stream = client.into_stream();
+    let mut decoder = flate2::write::GzDecoder::new(Vec::new());
+    let mut bytes_until = async |wanted: &str| {
+        let mut bytes = 0;
+        while !String::from_utf8_lossy(decoder.get_ref()).contains(wanted) {
+            let mut piece = Vec::with_capacity(4_096);
+            assert!(soon(wanted, stream.read_buf(&mut piece)).await.unwrap() > 0);
+            bytes += piece.len();
+            decoder.write_all(&piece).unwrap();
+            decoder.flush().unwrap();
+        }
+        bytes
+    };
+    assert!(bytes_until("\"ready\":true").await < text.len() / 10);
+    set(&node, "b", "sold out").await;
+    bytes_until("\"sold out\"}]}\n\n").await;
+    assert!(String::from_utf8_lossy(decoder.get_ref()).contains(&text));
 }
 
 #[tokio::test]

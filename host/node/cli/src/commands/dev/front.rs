@@ -106,8 +106,8 @@ async fn answer(mut request: Request<Incoming>, state: watch::Receiver<State>) -
         };
         return whole(HTML, own_page(text, version));
     }
-    // The page that a browser has kept names an older version.
-    for name in [header::IF_NONE_MATCH, header::IF_MODIFIED_SINCE] {
+    // The page that a browser has kept names an older version. The script cannot be appended to a compressed page.
+    for name in [header::IF_NONE_MATCH, header::IF_MODIFIED_SINCE, header::ACCEPT_ENCODING] {
         request.headers_mut().remove(name);
     }
     let mut page = forward(request, state).await;
