@@ -134,6 +134,10 @@ impl Drop for Sweep {
 }
 
 async fn remove_if_unused(replica: &Replica, key: Key, id: UploadId) -> Result<(), DraftError> {
+    // A turn under a cluster lock sees the manifests of undecided turns. Their own sweeps examine those after the decision.
+    if replica.reader().lock_upload(id).is_none() {
+        return Ok(());
+    }
     let marker = UploadMarker { id, kind: Kind::BLOB_CHUNKS, key: key.clone() };
     if !batches::run(replica, move |draft| Ok(uploads_in_use(draft, &key)?.contains(&id))).await? {
         batches::remove_upload(replica, &marker).await?;

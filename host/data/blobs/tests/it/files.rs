@@ -1,6 +1,7 @@
 //! Writing, reading, replacing and removing.
 
 use numax_blobs::{CHUNK_SIZE, MAX_FILE, Sweep, Upload, find_leftovers, read, remove_file};
+use numax_crdt::Origin;
 use numax_harness::nonblocking::until;
 use numax_replica::DraftError;
 use numax_store::FaultPlan;
@@ -161,4 +162,27 @@ async fn an_upload_survives_a_concurrent_removal_whole() {
     for node in [first, second] {
         assert!(node.get("file") == Some(content(1, 2 * CHUNK_SIZE)) && node.chunks("file") == 2);
     }
+}
+
+#[tokio::test]
+async fn a_rollback_keeps_the_chunks_of_a_file_that_an_undecided_turn_has_stored() {
+    let node = Node::new(1);
+    let mut draft = node.draft();
+    draft.set_session(Some(Origin { node: node.replica.node(), start: 9 }));
+    let bytes = content(1, CHUNK_SIZE);
+    let mut sweep = Sweep::new(node.replica.clone());
+    node.upload("file", &bytes).await.publish(&mut draft, &mut sweep).unwrap();
+    let (guard, task) = sweep.start();
+    let mut batch = draft.take();
+    batch.on_published(move || drop(guard));
+    let proposal = node.replica.commit(batch).await.unwrap().proposed.unwrap();
+
+    let mut sweep = Sweep::new(node.replica.clone());
+    sweep.remove(&mut draft, &key("file")).unwrap();
+    draft.rollback();
+    sweep.run().await;
+
+    node.replica.publish(proposal).await.unwrap();
+    task.unwrap().await.unwrap();
+    assert!(node.get("file") == Some(bytes));
 }
