@@ -122,7 +122,10 @@ impl Core {
                 Ok((parts, size)) => {
                     let removal =
                         |part| LocalOp::put(Kind::Map, parts_key(session), part_name(seq, part), None);
-                    removals.extend((0..parts).map(removal));
+                    // A removal must depend on the batch. During a state transfer, only the new rows may have taken that.
+                    if self.now.vector.covers(dot) {
+                        removals.extend((0..parts).map(removal));
+                    }
                     bytes += size;
                 }
                 Err(error) => {

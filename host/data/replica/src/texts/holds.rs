@@ -23,14 +23,16 @@ pub(crate) struct Holds(Vec<Arc<Mutex<Option<Held>>>>);
 struct Held {
     hold: Hold,
     open: Open,
+    /// Whether the batch was the next edit after the document's version when it was last staged.
+    is_next: bool,
 }
 
 impl Holds {
     pub(crate) fn push(&mut self, hold: Hold, open: Open) {
-        self.0.push(Arc::new(Mutex::new(Some(Held { hold, open }))));
+        self.0.push(Arc::new(Mutex::new(Some(Held { hold, open, is_next: false }))));
     }
 
-    /// Records that the batch was staged as the last one.
+    /// Records that the batch was staged as the last one. A proposal is staged again if its group fails.
     pub(crate) fn staged(&self, shared: &Shared, staging: &mut Staging) {
         for held in &self.0 {
             if let Some(held) = &mut *held.lock() {
@@ -38,9 +40,8 @@ impl Holds {
                 // If nothing came in between, the document is up to date; otherwise it will read on from where it
                 // was, its own edits included.
                 let next = Version(held.open.version.0 + 1);
-                if text::version(&rows) == Ok(next) && held.open.generation == shared.generation() {
-                    held.open.version = next;
-                }
+                held.is_next =
+                    text::version(&rows) == Ok(next) && held.open.generation == shared.generation();
             }
         }
     }
@@ -48,7 +49,8 @@ impl Holds {
     /// The batch is visible: the documents are good for others.
     pub(crate) fn publish(self) {
         for held in self.0 {
-            if let Some(Held { hold, open }) = held.lock().take() {
+            if let Some(Held { hold, mut open, is_next }) = held.lock().take() {
+                open.version.0 += u64::from(is_next);
                 hold.keep_edited(open);
             }
         }

@@ -1,11 +1,14 @@
 //! Proposed batches: who sees them, and who can publish them.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
+
 use bytes::Bytes;
 use numax_crdt::{Dot, Kind, NodeId, Origin, Range};
-use numax_replica::{BrokenSession, CommitError, Draft, DraftError, Durability, Request, Response};
-use numax_store::{FaultPlan, Faults, Survives};
+use numax_replica::{BrokenSession, CommitError, Core, Draft, DraftError, Durability, Request, Response};
+use numax_store::{Disk, DiskError, DiskFile, FaultPlan, Faults, Low, MemDisk, MemGenerations, Survives};
 
-use crate::common::{Node, bytes, config, exchange, key};
+use crate::common::{NOW, Node, bytes, config, exchange, key};
 
 const SESSION: Origin = Origin { node: NodeId([1; 32]), start: 99 };
 
@@ -159,4 +162,69 @@ fn a_failed_append_breaks_the_session() {
     assert!(node.one(Request::Commit(draft.take())).is_err());
     assert_eq!(node.core.reader().undecided(SESSION), Err(BrokenSession));
     assert!(in_session(&node).counter_value(&key("n")).is_err());
+}
+
+#[test]
+fn a_publication_during_a_state_transfer_keeps_the_parts_until_readers_see_the_batch() {
+    let [mut holder, mut taker] = [1, 2].map(Node::new);
+    // The state takes more than one page.
+    holder.commit(|draft| {
+        (0..2_000).for_each(|n| draft.set_add(&key("s"), format!("{n:0100}").into()).unwrap());
+    });
+    (0..2).for_each(|_| _ = increment(&mut holder));
+    taker.pull(&mut holder).unwrap();
+    publish(&mut holder, 1);
+    assert!(taker.take_page(&mut holder, 1).is_some());
+    assert_eq!(publish(&mut taker, 2), 0);
+    taker.core.abandon_transfer();
+    assert_eq!(publish(&mut taker, 2), 2);
+    assert_eq!(taker.counter("n"), 2);
+}
+
+/// A disk that reports too little room once, after so many questions.
+struct Tight(MemDisk, AtomicI64);
+
+impl Disk for Tight {
+    fn list(&self, dir: &str) -> Result<Vec<String>, DiskError> {
+        self.0.list(dir)
+    }
+    fn create_dir(&self, dir: &str) -> Result<(), DiskError> {
+        self.0.create_dir(dir)
+    }
+    fn create(&self, name: &str) -> Result<Arc<dyn DiskFile>, DiskError> {
+        self.0.create(name)
+    }
+    fn open_append(&self, name: &str) -> Result<Arc<dyn DiskFile>, DiskError> {
+        self.0.open_append(name)
+    }
+    fn rename(&self, from: &str, to: &str) -> Result<(), DiskError> {
+        self.0.rename(from, to)
+    }
+    fn remove(&self, name: &str) -> Result<(), DiskError> {
+        self.0.remove(name)
+    }
+    fn sync_dir(&self, dir: &str) -> Result<(), DiskError> {
+        self.0.sync_dir(dir)
+    }
+    fn check_room(&self, _: u64) -> Result<(), Low> {
+        if self.1.fetch_sub(1, Relaxed) == 0 { Err(Low { free: 0, kept: 1 }) } else { Ok(()) }
+    }
+}
+
+#[test]
+fn a_document_keeps_a_peers_edit_that_comes_between_a_failed_publication_and_the_next() {
+    let disk = Arc::new(Tight(MemDisk::default(), AtomicI64::new(-1)));
+    let rows = MemGenerations::default();
+    let config = config(1, Durability::Fsync);
+    let core = Core::open(config.clone(), disk.clone(), Arc::new(rows.clone()), NOW).unwrap();
+    let mut holder = Node { core, disk: disk.0.clone(), rows, config };
+    let mut peer = Node::new(2);
+    try_propose(&mut holder, |draft| draft.text_insert(&key("t"), 0, "own").unwrap()).unwrap();
+    // The group is admitted, and then does not fit.
+    disk.1.store(1, Relaxed);
+    assert!(holder.one(Request::Publish(Dot { origin: SESSION, seq: 1 })).is_err());
+    peer.commit(|draft| draft.text_insert(&key("t"), 0, "peer").unwrap());
+    holder.pull(&mut peer).unwrap();
+    assert_eq!(publish(&mut holder, 1), 1);
+    assert_eq!(holder.draft().text_size(&key("t")).unwrap(), 7);
 }
