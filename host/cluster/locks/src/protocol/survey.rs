@@ -171,6 +171,11 @@ impl Locks {
     }
 
     fn note_ages(&mut self, found: &Found) {
+        // Without a majority, the fault may be this node's, and no holder can decide its turns.
+        if self.claims.why_no_lock_majority().is_some() {
+            self.survey.down.clear();
+            self.survey.holds.clear();
+        }
         let down = found.sessions.keys().filter(|it| it.node != self.node && self.is_down(it.node));
         let down = down.map(|session| (*session, self.survey.down.get(session).copied().unwrap_or(self.now)));
         self.survey.down = down.collect();
