@@ -68,6 +68,10 @@ pub enum Planted {
     UnsyncedReceipt,
     /// A receipt includes the rows of an unfinished state transfer.
     TransferReceipt,
+    /// A proposal gets the number of an undecided one.
+    ReusedNumber,
+    /// A proposal is resolved without its session's undecided batches.
+    ResolvedWithoutLayer,
 }
 
 /// The disk, or one that forgets to do something to the log's files.

@@ -72,9 +72,8 @@ impl World<'_> {
             Effect::Deliver { module, node: from, topic, payload } => {
                 self.delivered((node, life), (from, module), &topic, &payload)
             }
-            Effect::MemberChanged(member) => self.member_changed(node, member),
             Effect::CaughtUp => self.joined(node),
-            Effect::PeerReady { .. } => {}
+            Effect::MemberChanged(_) | Effect::PeerReady { .. } => {}
             Effect::Report(report) => self.check_report(node, &report),
         }
     }
@@ -334,17 +333,23 @@ impl World<'_> {
                     self.edit_committed(node, number, Err(format!("{other:?}")))
                 }
                 (Asker::LockedTurn(turn), Ok(Response::Committed(ticket))) => {
-                    self.locked_turn_committed(node, turn, ticket.dot)
+                    self.locked_turn_committed(node, turn, ticket.proposed)
                 }
-                (Asker::LockedTurn(turn), _) => self.cancel_shares(node, turn),
+                (Asker::LockedTurn(turn), _) => self.cancel_turn(node, turn),
+                (Asker::Upload(turn), result) => self.uploaded(node, turn, result.is_ok()),
+                (Asker::Sweep, _) => {}
                 (Asker::Jobs(number), Ok(Response::Committed(ticket))) => {
                     self.job_turn_committed(node, number, Ok(ticket.dot))
                 }
                 (Asker::Jobs(number), other) => {
                     self.job_turn_committed(node, number, Err(format!("{other:?}")))
                 }
-                (Asker::Release(number), result) => {
-                    self.released(node, number, result.map(drop).map_err(|error| error.to_string()))
+                (Asker::LockEdit(number, needs_heads), result) => {
+                    let result = result.map(|_| needs_heads).map_err(|error| error.to_string());
+                    self.lock_edit_committed(node, number, result);
+                }
+                (Asker::Publication(number), result) => {
+                    self.published(node, number, result.map_err(|error| error.to_string()))
                 }
                 (Asker::Protocol(request), Ok(Response::Partly(done, rest))) => {
                     self.enqueue(node, Asker::Rest(request, done), Request::Peer(Ask::Ingest(rest)));

@@ -1,18 +1,46 @@
-//! What a run with locks keeps beside its nodes: the open turns, and what each machine knows of the others.
+//! What a run with locks keeps beside its nodes: the open turns, the sessions, and what each machine knows of retirements.
 
-use crate::increments::{Increments, Observation};
-use numax_crdt::NodeId;
-use numax_locks::Planted;
-use numax_replica::LocalBatch;
+use crate::families::Call;
+use crate::increments::Increments;
+use numax_crdt::Origin;
+use numax_replica::{LocalBatch, UploadGuard, UploadId};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// A bug by which the simulator shows that it finds bugs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Planted {
+    /// In the protocol.
+    Locks(numax_locks::Planted),
+    /// In the datastore.
+    Core(numax_replica::Planted),
+    /// In the simulator's imitation of the runtime.
+    Runtime(RuntimeBug),
+}
+
+/// A bug in how a node runs the turns that lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RuntimeBug {
+    /// A turn's batch is committed as an ordinary one.
+    AppliesAtOnce,
+    /// A turn goes on with names of two sessions.
+    MixesSessions,
+    /// A turn reads without its session's undecided batches.
+    ReadsWithoutLayer,
+    /// An unlocked reader sees those batches.
+    UnlockedReadsLayer,
+    /// A turn that only read responds without a confirmation.
+    ReaderRespondsAtOnce,
+    /// So does one that has rolled back.
+    RollbackRespondsAtOnce,
+    /// A sweep removes the upload of another turn that is undecided.
+    SweepsUndecided,
+    /// Clean-up removes the upload of an earlier process's undecided turn.
+    CleansUpUndecided,
+}
 
 /// What a machine has stored about the other nodes.
 #[derive(Default)]
 pub(crate) struct Member {
-    /// The nodes that membership has ever reported, as in `known-nodes.json`.
-    pub(crate) known: BTreeSet<NodeId>,
-    /// The same in its snapshot.
-    pub(crate) known_in_snapshot: BTreeSet<NodeId>,
     /// The retirements that it has heard of. They outlast the loss of its disk.
     pub(crate) retired: BTreeSet<usize>,
 }
@@ -20,7 +48,7 @@ pub(crate) struct Member {
 /// What a guest does once it has its names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Guest {
-    /// It increments the counter of each name.
+    /// It increments the record of each name.
     Increment,
     /// It only reads them.
     Read,
@@ -28,6 +56,39 @@ pub(crate) enum Guest {
     Rollback,
     /// It traps, and gets no confirmation.
     Trap,
+}
+
+/// What a request asks for.
+#[derive(Clone, Debug)]
+pub(crate) struct Work {
+    /// In the order in which the turn takes them.
+    pub(crate) names: Vec<u64>,
+    pub(crate) guest: Guest,
+    /// How long the guest runs between its read and its commit.
+    pub(crate) work_ms: u64,
+    /// Whether it also writes a node-local value.
+    pub(crate) writes_local: bool,
+    /// How many values it also writes that nearly fill a part of a proposal.
+    pub(crate) large_values: usize,
+    /// What it also does to values that unlocked turns write too.
+    pub(crate) calls: Vec<Call>,
+}
+
+impl Work {
+    pub(crate) fn new(guest: Guest, names: &[u64], work_ms: u64) -> Self {
+        Self {
+            names: names.to_vec(),
+            guest,
+            work_ms,
+            writes_local: false,
+            large_values: 0,
+            calls: Vec::new(),
+        }
+    }
+
+    pub(crate) fn increment(names: &[u64], work_ms: u64) -> Self {
+        Self::new(Guest::Increment, names, work_ms)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,19 +103,29 @@ pub(crate) enum Stage {
 pub(crate) struct Turn {
     pub(crate) node: usize,
     pub(crate) life: u64,
-    /// In the order in which it takes them.
-    pub(crate) names: Vec<u64>,
-    pub(crate) guest: Guest,
-    /// How long the guest runs between its read and its commit.
-    pub(crate) work_ms: u64,
-    pub(crate) deadline: u64,
+    pub(crate) work: Work,
+    pub(crate) began: u64,
     pub(crate) stage: Stage,
-    /// How many of its names it has asked for.
-    pub(crate) asked: usize,
-    /// How many of its names have confirmed it.
-    pub(crate) confirmations: usize,
-    pub(crate) observation: Observation,
+    pub(crate) shares: Shares,
     pub(crate) batch: Option<LocalBatch>,
+    pub(crate) upload: Option<UploadGuard>,
+    /// The versions of the file that its sweep examines. The first is its own upload.
+    pub(crate) versions: Vec<UploadId>,
+}
+
+/// A turn's requests for names.
+#[derive(Default)]
+pub(crate) struct Shares {
+    /// The numbers of those that are waiting, granted or not yet confirmed.
+    pub(crate) open: Vec<u64>,
+    /// How many it has made.
+    pub(crate) made: u64,
+    /// The session that has granted them.
+    pub(crate) session: Option<Origin>,
+    /// The name of the last request.
+    pub(crate) name: u64,
+    /// Whether the turn has met a holder that is down, and so may wait for longer.
+    pub(crate) has_met_takeover: bool,
 }
 
 /// How often each thing has happened in a run.
@@ -64,16 +135,18 @@ pub struct Counts {
     pub writes: u64,
     /// Turns that only read or rolled back, and were confirmed.
     pub reads: u64,
-    /// Names that a turn did not get.
+    /// Turns that did not get their names.
     pub refused: u64,
-    /// Turns that ended, and that no majority confirmed.
+    /// Turns whose client did not learn the result.
     pub unconfirmed: u64,
-    /// Locks of retired nodes or earlier lineages that a node has freed.
-    pub recovered: u64,
+    /// Turns whose client was told that they never take effect.
+    pub void: u64,
+    /// Takeovers that a node has reported. Several nodes can report the same one.
+    pub takeovers: u64,
     /// Retirements.
     pub retired: u64,
-    /// Unconfirmed increments that a restored snapshot has brought back.
-    pub revived: u64,
+    /// The longest time for which a failed node kept its names in [`Story::Failover`](crate::locks::Story::Failover), in milliseconds.
+    pub longest_failover_ms: u64,
 }
 
 /// Empty in a run without locks.
@@ -83,8 +156,14 @@ pub(crate) struct Holders {
     pub(crate) planted: Option<Planted>,
     /// The nodes that an operator has retired. They may still run.
     pub(crate) retired: BTreeSet<usize>,
+    /// All sessions that were ever opened.
+    pub(crate) sessions: BTreeSet<Origin>,
+    /// Those that a node has begun to take over.
+    pub(crate) sealed: BTreeSet<Origin>,
     pub(crate) turns: BTreeMap<u64, Turn>,
     pub(crate) confirmed: BTreeSet<u64>,
+    /// The turns with a node-local write, each with its node, unless that has lost its disk since.
+    pub(crate) local_writers: BTreeMap<u64, usize>,
     pub(crate) increments: Increments,
     pub(crate) counts: Counts,
     /// Why a turn was last refused or not confirmed.
@@ -92,6 +171,10 @@ pub(crate) struct Holders {
 }
 
 impl Holders {
+    pub(crate) fn has_bug(&self, bug: RuntimeBug) -> bool {
+        self.planted == Some(Planted::Runtime(bug))
+    }
+
     /// Whether `node` has heard that `other` is retired.
     pub(crate) fn knows_retired(&self, node: usize, other: usize) -> bool {
         self.machines.get(node).is_some_and(|machine| machine.retired.contains(&other))

@@ -95,7 +95,7 @@ impl World<'_> {
         }
         let closed = life.store.core.close();
         let vector = life.store.core.rows_vector().clone();
-        let right = life.store.core.last_written();
+        let right = life.store.core.last_written().filter(|_| !life.store.core.has_undecided());
         if self.died(node) {
             return;
         }
@@ -211,9 +211,9 @@ impl World<'_> {
         }
         let Some(machine) = self.nodes.get_mut(node) else { return };
         machine.replace_disk(disk);
-        // A restore deletes the files with the seat and the lineage.
+        // A restore deletes the file with the seat.
         if let Some(voter) = self.owners.machines.get_mut(node) {
-            (voter.seat, voter.lineage) = (None, voter.lineage + 1);
+            voter.seat = None;
         }
         self.oracle.replaced(node, promised);
         self.copies.disk_lost(node);

@@ -1,15 +1,15 @@
-//! The invariant `locks`: increments under one name never repeat a number, and nothing that a confirmed turn wrote or saw is lost.
+//! The invariant `locks`: the turns on a name are serial, a turn that counts is never lost, and a void turn never counts.
 //!
-//! A name's counter is a set with one element for each increment, so a repeated number stays visible after a merge.
+//! A turn *counts* once it is confirmed, an unlocked reader on any node sees it, or a turn that counts has seen it.
 
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// One read-modify-write of a name's counter.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// One read-modify-write of a name's record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Increment {
     pub(crate) name: u64,
-    /// One more than the highest number that the turn saw.
+    /// One more than the number that the turn saw. An empty record has the number 0.
     pub(crate) number: u64,
     pub(crate) turn: u64,
 }
@@ -25,68 +25,95 @@ impl Increment {
     }
 }
 
-/// What a turn read and wrote under its locks.
+/// What a turn or an unlocked reader has read, and what the turn has written.
 #[derive(Debug, Default)]
 pub(crate) struct Observation {
-    pub(crate) saw: BTreeSet<Increment>,
+    /// The last increment of each name.
+    pub(crate) saw: Vec<Increment>,
     pub(crate) wrote: Vec<Increment>,
-    /// An increment that it did not see, although a client had been told of it before the read.
-    missed: Option<Increment>,
+    /// What was wrong with the records. A turn whose session has ended may read anything, as long as it never counts.
+    pub(crate) problem: Option<String>,
 }
 
-/// What clients were told, and which turns the promise leaves out.
+/// The turns whose result is known.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Results {
+    counted: BTreeSet<u64>,
+    void: BTreeSet<u64>,
+    /// The turn that has written each number of each name, among those that count.
+    writers: BTreeMap<(u64, u64), u64>,
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Increments {
-    /// What confirmed turns wrote or saw, each with the first of those turns.
-    promised: BTreeMap<Increment, u64>,
-    /// Unconfirmed turns that were on no member's disk until a snapshot was restored. They are the design's one exception.
-    revived: BTreeSet<u64>,
+    observations: BTreeMap<u64, Observation>,
+    pub(crate) results: Results,
 }
 
 impl Increments {
-    /// A turn has read the counters of its names.
-    pub(crate) fn observe(&self, names: &[u64], saw: BTreeSet<Increment>) -> Observation {
-        let missed = self.promised.keys().find(|it| names.contains(&it.name) && !saw.contains(it)).copied();
-        Observation { saw, wrote: Vec::new(), missed }
+    pub(crate) fn is_empty(&self) -> bool {
+        self.observations.is_empty()
     }
 
-    /// A snapshot is restored. `present` is what the members' disks held just before. Returns how many increments come back.
-    pub(crate) fn restored(&mut self, snapshot: &BTreeSet<Increment>, present: &BTreeSet<Increment>) -> u64 {
-        let back = Vec::from_iter(snapshot.difference(present).filter(|it| !self.promised.contains_key(it)));
-        self.revived.extend(back.iter().map(|it| it.turn));
-        back.len() as u64
+    pub(crate) fn counts(&self, turn: u64) -> bool {
+        self.results.counted.contains(&turn)
     }
 
-    /// A turn's client gets its response.
-    pub(crate) fn confirm(&mut self, turn: u64, observation: &Observation) -> Result<(), String> {
-        if let Some(missed) = observation.missed {
-            return Err(format!("turn {turn} is confirmed, but did not see the confirmed {missed:?}"));
-        }
-        for increment in
-            observation.saw.iter().filter(|it| !self.revived.contains(&it.turn)).chain(&observation.wrote)
-        {
-            self.promised.entry(*increment).or_insert(turn);
-        }
-        first_repeat(self.promised.keys())
+    /// Names an increment that counts, and that is later than those which were seen.
+    pub(crate) fn missed(&self, observation: &Observation) -> Option<String> {
+        observation.saw.iter().find_map(|saw| {
+            let mut later = self.results.writers.range((saw.name, saw.number + 1)..(saw.name + 1, 0));
+            let ((name, number), turn) = later.next()?;
+            Some(format!("number {number} of name {name} is missing, which turn {turn} wrote"))
+        })
     }
 
-    /// Checks all increments that a node holds once the nodes agree.
-    pub(crate) fn check_end(&self, kept: &BTreeSet<Increment>) -> Result<(), String> {
-        match self.promised.iter().find(|(increment, _)| !kept.contains(increment)) {
-            Some((lost, turn)) => {
-                Err(format!("{lost:?} is lost, which the confirmed turn {turn} wrote or saw"))
+    /// A turn has read the records of its names.
+    pub(crate) fn observe(&mut self, turn: u64, mut observation: Observation) {
+        observation.problem = self.missed(&observation).or(observation.problem);
+        self.observations.insert(turn, observation);
+    }
+
+    /// An unlocked reader has read some records.
+    pub(crate) fn show(&mut self, observation: &Observation) -> Result<(), String> {
+        observation.saw.iter().filter(|saw| saw.number > 0).try_for_each(|saw| self.count(saw.turn))?;
+        observation.problem.clone().map_or(Ok(()), Err)
+    }
+
+    /// A turn counts, and so do all that it has seen.
+    pub(crate) fn count(&mut self, turn: u64) -> Result<(), String> {
+        let mut open = vec![turn];
+        while let Some(turn) = open.pop() {
+            let Some(observation) = self.observations.get(&turn) else { continue };
+            if !self.results.counted.insert(turn) {
+                continue;
             }
-            None => first_repeat(kept.iter().filter(|it| !self.revived.contains(&it.turn))),
+            if self.results.void.contains(&turn) {
+                return Err(format!("turn {turn} has taken effect after it was reported as void"));
+            }
+            if let Some(problem) = &observation.problem {
+                return Err(format!("turn {turn} counts, but in what it has read, {problem}"));
+            }
+            for &Increment { name, number, .. } in &observation.wrote {
+                if let Some(other) = self.results.writers.insert((name, number), turn) {
+                    return Err(format!(
+                        "turns {other} and {turn} both wrote number {number} of name {name}"
+                    ));
+                }
+            }
+            open.extend(observation.saw.iter().filter(|saw| saw.number > 0).map(|saw| saw.turn));
         }
+        Ok(())
     }
-}
 
-fn first_repeat<'a>(sorted: impl Iterator<Item = &'a Increment> + Clone) -> Result<(), String> {
-    match sorted.clone().zip(sorted.skip(1)).find(|(a, b)| (a.name, a.number) == (b.name, b.number)) {
-        Some((a, b)) => {
-            Err(format!("turns {} and {} both wrote number {} of name {}", a.turn, b.turn, a.number, a.name))
+    /// A turn's client is told that the turn never takes effect.
+    pub(crate) fn void(&mut self, turn: u64) -> Result<(), String> {
+        self.results.void.insert(turn);
+        if self.counts(turn) {
+            Err(format!("turn {turn} is reported as void, but has taken effect"))
+        } else {
+            Ok(())
         }
-        None => Ok(()),
     }
 }
 
@@ -94,28 +121,39 @@ fn first_repeat<'a>(sorted: impl Iterator<Item = &'a Increment> + Clone) -> Resu
 mod tests {
     use super::*;
 
-    fn first_by(turn: u64) -> Increment {
-        Increment { name: 0, number: 1, turn }
+    const EMPTY: Increment = Increment { name: 0, number: 0, turn: 0 };
+
+    fn reading(saw: Increment) -> Observation {
+        Observation { saw: vec![saw], ..Observation::default() }
+    }
+
+    fn increment(increments: &mut Increments, turn: u64, saw: Increment) -> Increment {
+        let next = Increment { number: saw.number + 1, turn, ..saw };
+        increments.observe(turn, Observation { wrote: vec![next], ..reading(saw) });
+        next
     }
 
     #[test]
-    fn what_a_confirmed_turn_saw_must_be_seen_by_later_turns_and_stay() {
+    fn what_a_confirmed_turn_saw_must_be_seen_by_later_turns() {
         let mut increments = Increments::default();
-        let reader = increments.observe(&[0], [first_by(1)].into());
-        assert_eq!(increments.confirm(2, &reader), Ok(()));
-        assert!(increments.check_end(&BTreeSet::new()).is_err());
-        assert!(increments.confirm(3, &increments.observe(&[0], BTreeSet::new())).is_err());
-        assert_eq!(increments.confirm(4, &increments.observe(&[1], BTreeSet::new())), Ok(()));
+        let first = increment(&mut increments, 1, EMPTY);
+        increments.observe(2, reading(first));
+        assert_eq!(increments.count(2), Ok(()));
+        increments.observe(3, reading(EMPTY));
+        increments.observe(4, reading(Increment { name: 1, ..EMPTY }));
+        assert!(increments.count(3).is_err());
+        assert_eq!(increments.count(4), Ok(()));
     }
 
     #[test]
-    fn only_a_turn_that_no_member_had_may_come_back_and_repeat_a_number() {
+    fn a_reader_sees_neither_a_repeated_number_nor_a_void_turn() {
         let mut increments = Increments::default();
-        let both = BTreeSet::from([first_by(1), first_by(2)]);
-        let snapshot = BTreeSet::from([first_by(1)]);
-        assert_eq!(increments.restored(&snapshot, &snapshot), 0);
-        assert!(increments.check_end(&both).is_err());
-        assert_eq!(increments.restored(&snapshot, &BTreeSet::new()), 1);
-        assert_eq!(increments.check_end(&both), Ok(()));
+        let [first, repeated] = [1, 2].map(|turn| increment(&mut increments, turn, EMPTY));
+        let void = increment(&mut increments, 3, first);
+        assert_eq!(increments.void(3), Ok(()));
+        assert_eq!(increments.show(&reading(first)), Ok(()));
+        assert!(increments.show(&reading(repeated)).is_err());
+        assert!(increments.show(&reading(void)).is_err());
+        assert!(increments.void(1).is_err());
     }
 }

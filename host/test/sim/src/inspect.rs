@@ -53,6 +53,11 @@ impl World<'_> {
         self.stats.applied += applied.len() as u64;
         let replaced = applied.iter().any(|applied| applied.dot.is_none());
         let mut written = Vec::new();
+        // A session's batch depends on what its node had when it was proposed, and any node may publish it.
+        let is_own = |applied: &Applied| {
+            !applied.remote && applied.dot.is_some_and(|dot| !self.holders.sessions.contains(&dot.origin))
+        };
+        let own_last = applied.last().filter(|applied| is_own(applied));
         for applied in applied {
             let Some(dot) = applied.dot else {
                 self.stats.transfers += 1;
@@ -63,9 +68,9 @@ impl World<'_> {
                 // During a transfer batches are taken that the rows are not ready for.
                 self.oracle.payload(node, dot, &applied.bytes, None);
             } else {
-                self.oracle.applied(node, dot, &applied.bytes, applied.remote);
+                self.oracle.applied(node, dot, &applied.bytes, !is_own(applied));
             }
-            if let (false, Ok(header)) = (applied.remote, BatchHeader::peek(&applied.bytes)) {
+            if let (true, Ok(header)) = (is_own(applied), BatchHeader::peek(&applied.bytes)) {
                 self.oracle.wrote(node, dot, header.hlc, self.config.max_skew_ms.min(MAX_SKEW_MS));
                 written.push(dot);
             }
@@ -80,9 +85,10 @@ impl World<'_> {
             // All rows were replaced: what was lost of the old ones is back.
             machine.storage.rotten = false;
         }
-        if let Some(last) = applied.last().filter(|applied| !applied.remote && applied.dot.is_some()) {
+        if let Some(last) = own_last {
             self.inspect_written(node, &last.bytes);
         }
+        self.inspect_changed_records(node, applied);
     }
 
     /// A node has read something for its protocol.

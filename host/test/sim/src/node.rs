@@ -148,8 +148,14 @@ pub enum Asker {
     Claims(u64),
     /// A turn that holds cluster locks.
     LockedTurn(u64),
-    /// The release of a lock, under this number.
-    Release(u64),
+    /// The same turn, for the chunk of its file.
+    Upload(u64),
+    /// The removal of unused uploads.
+    Sweep,
+    /// The locks, for an edit under this number, and whether they need the heads after it.
+    LockEdit(u64, bool),
+    /// The locks, for a publication under this number.
+    Publication(u64),
     /// A turn that concerns jobs, or their scheduler, under this number.
     Jobs(u64),
     /// The protocol, under this number.

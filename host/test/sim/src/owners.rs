@@ -1,20 +1,21 @@
 //! What a run with claims keeps beside its nodes, and the invariant `claims`: no key has two owners at once.
 
 use numax_claims::{AttemptId, Edit, Entry, Inspection, Planted, Seat, VoterList};
-use numax_crdt::{Dot, Key, NodeId};
+use numax_crdt::{Dot, Key, NodeId, Origin};
 use numax_locks::Locks;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of the datastore read that belongs to an inspection. The replication protocol never counts that far.
 pub(crate) const INSPECTION: u64 = u64::MAX - 1;
 
-/// A machine's settings for claims, its seat file, its lineage, and its running protocol.
+/// A machine's settings for claims, its seat file, its session, and its running protocol.
 #[derive(Default)]
 pub(crate) struct Voter {
     pub(crate) name: String,
     pub(crate) voters: VoterList,
     pub(crate) seat: Option<Seat>,
-    pub(crate) lineage: u64,
+    /// The session of its present or last process.
+    pub(crate) session: Option<Origin>,
     pub(crate) process: Option<Process>,
 }
 
@@ -82,6 +83,11 @@ impl Owners {
 
     pub(crate) fn give_up(&mut self, ids: impl IntoIterator<Item = AttemptId>) {
         self.given_up.extend(ids);
+    }
+
+    /// All nodes were restored, so the later marks are lost.
+    pub(crate) fn forget_marks(&mut self) {
+        self.marks.clear();
     }
 
     /// A mark, or its confirmation, is committed.

@@ -6,9 +6,9 @@ use bytes::Bytes;
 use numax_claims::{Edit, Seat};
 use numax_cluster::LinkId;
 use numax_crdt::{Key, NodeId, Told};
-use numax_locks::{Membership, Release};
-use numax_replica::LocalBatch;
+use numax_locks::{Membership, Query};
 use numax_replica::core::machine::Task;
+use numax_replica::{LocalBatch, UploadId};
 use std::collections::BTreeSet;
 
 /// Something that will happen. Where a node's life is named, it happens only if that process still runs.
@@ -79,24 +79,26 @@ pub enum ClaimWork {
 pub enum LockWork {
     /// The protocol gets this event.
     Event(numax_locks::Event),
-    /// One lock is read, or all.
-    Read(u64, Option<Key>),
-    /// A release goes to the committer.
-    Release(u64, Release),
-    /// The datastore is settled for a recovery.
-    Settle(u64),
-    /// A read or a settlement has its result, and may have looked at the membership.
-    JobDone(Option<Membership>, numax_locks::Event),
+    /// Rows are read.
+    Read(u64, Query),
+    /// An edit goes to the committer.
+    Write(u64, numax_locks::Edit),
+    /// A read has its result, and may have looked at the membership.
+    Done(Option<Membership>, numax_locks::Event),
     /// The node tells its peers which nodes are retired.
     Gossip,
     /// The node learns that these nodes are retired.
     Retired(BTreeSet<usize>),
+    /// This turn stores the chunk of its file.
+    Upload(u64),
     /// This turn asks for its next name, or runs if it has all.
     Advance(u64),
     /// This turn's guest has returned.
     End(u64),
     /// This turn's client leaves, or one of its names is refused.
     Abort(u64),
+    /// These uploads are removed if they are unused, once the turn that stored the first of them is decided.
+    Sweep(Vec<UploadId>),
 }
 
 impl What {

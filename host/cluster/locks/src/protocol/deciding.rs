@@ -8,6 +8,7 @@ use numax_crdt::{Dot, Key, Origin};
 
 use super::session::Own;
 use super::{Locks, Purpose, RETRY_MS};
+use crate::config::Planted;
 use crate::event::{Effect, Ending, Failure};
 use crate::owner::session_row;
 
@@ -55,12 +56,17 @@ impl Locks {
         };
         if let Some(last) = undecided {
             own.proposed = own.proposed.max(last.number);
-            own.batches.set_max(last.carrier.origin, last.carrier.seq);
+            if !self.config.has_bug(Planted::BallotOmitsProposals) {
+                own.batches.set_max(last.carrier.origin, last.carrier.seq);
+            }
         }
         // Another name of the same turn can have begun the ballot for its proposal.
         match wrote {
             Some(number) if number <= own.confirmed => turn.step = Step::Confirmed,
             Some(number) if Some(number) <= own.ballot => turn.step = Step::InBallot,
+            None if own.ballot.is_some() && self.config.has_bug(Planted::JoinsOpenBallot) => {
+                turn.step = Step::InBallot
+            }
             _ => {}
         }
         self.ended.push(turn);
@@ -88,7 +94,12 @@ impl Locks {
             && (advance(ended, session, Step::Confirmed, Step::Publishing) || own.confirmed > own.published)
         {
             own.publishing = Some(own.confirmed);
-            last = Some(Dot { origin: session, seq: own.confirmed });
+            let seq = if self.config.has_bug(Planted::PublishesLaterProposals) {
+                own.proposed
+            } else {
+                own.confirmed
+            };
+            last = Some(Dot { origin: session, seq });
         }
         if let Some(batches) = ballot {
             self.counters.ballots += 1;
@@ -114,6 +125,7 @@ impl Locks {
                 own.problem = Some(why);
                 advance(&mut self.ended, session, Step::InBallot, Step::Ended);
             }
+            _ if self.config.has_bug(Planted::IgnoresSeal) => own.confirmed = covered,
             _ => return self.take_over(session),
         }
         self.advance_decisions();
@@ -140,7 +152,8 @@ impl Locks {
 
     /// Fails the turns of an ended session that wrote nothing. No ballot can confirm them any more.
     pub(super) fn void_readers(&mut self, session: Origin) {
-        self.respond(|turn| (turn.session == session && turn.wrote.is_none()).then(void));
+        let result = if self.config.has_bug(Planted::SealedReaderResponds) { Ok(()) } else { void() };
+        self.respond(|turn| (turn.session == session && turn.wrote.is_none()).then(|| result.clone()));
     }
 
     /// A takeover has published a session's batches up to its end.

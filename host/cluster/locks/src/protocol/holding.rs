@@ -6,6 +6,7 @@ use numax_crdt::Key;
 
 use super::waiting::Wait;
 use super::{Locks, Name, Purpose, Stage};
+use crate::config::Planted;
 use crate::event::{Effect, Ending};
 use crate::message::Body;
 use crate::owner::Owner;
@@ -76,7 +77,9 @@ impl Locks {
             hold.busy_at = self.now + BUSY_INTERVAL_MS;
             self.send(None, Body::Busy(key.clone()));
         }
-        if hold.running.is_none() && hold.wrote <= published && !self.is_deciding(key, session) {
+        let is_published = hold.wrote <= published || self.config.has_bug(Planted::ReleasesAtTimeout);
+        let is_decided = is_published && !self.is_deciding(key, session);
+        if hold.running.is_none() && (is_decided || self.config.has_bug(Planted::ReleasesAfterProposing)) {
             if !name.waiting.is_empty() {
                 name.line.join(self.node);
             }

@@ -9,6 +9,7 @@ use numax_claims::{Entry, Event as VoteEvent, Outcome};
 use numax_crdt::{Key, NodeId, Origin, VersionVector};
 
 use super::{Locks, Purpose, Stage};
+use crate::config::Planted;
 use crate::owner::Owner;
 use crate::store::{Found, Query, session_of};
 
@@ -172,7 +173,9 @@ impl Locks {
 
     fn note_ages(&mut self, found: &Found) {
         // Without a majority, the fault may be this node's, and no holder can decide its turns.
-        if self.claims.why_no_lock_majority().is_some() {
+        if self.claims.why_no_lock_majority().is_some()
+            && !self.config.has_bug(Planted::SuspectsWithoutMajority)
+        {
             self.survey.down.clear();
             self.survey.holds.clear();
         }
@@ -202,7 +205,8 @@ impl Locks {
     /// Whether this node is a voter, or waits for one of the session's names.
     fn is_responsible(&self, found: &Found, session: Origin) -> bool {
         let wanted = found.locks.iter().filter(|(key, _)| self.names.contains_key(key));
-        self.config.claims.voters.contains(&self.config.claims.name)
+        let is_voter = self.config.claims.voters.contains(&self.config.claims.name);
+        (is_voter && !self.config.has_bug(Planted::TakeoverNeedsWaiter))
             || wanted.flat_map(|(_, entries)| entries).any(|entry| session_of(entry) == Some(session))
     }
 

@@ -7,6 +7,7 @@ use numax_claims::{Event as VoteEvent, Outcome, Request};
 use numax_crdt::{Dot, Origin, VersionVector};
 
 use super::{Locks, Purpose, RETRY_MS};
+use crate::config::Planted;
 use crate::event::{Effect, Report};
 use crate::owner::end_key;
 use crate::store::{Edit, Found, Query};
@@ -57,7 +58,12 @@ impl Locks {
             Some(end) => self.publish_to(session, end),
             None => {
                 self.set_step(session, Step::Sealing);
-                self.write(Purpose::Takeover(session), Edit::Seal(session));
+                let seal = if self.config.has_bug(Planted::TakeoverWithoutSeal) {
+                    Edit::Continue
+                } else {
+                    Edit::Seal
+                };
+                self.write(Purpose::Takeover(session), seal(session));
             }
         }
     }
@@ -66,6 +72,9 @@ impl Locks {
         match (self.step_of(session), heads) {
             (Some(Step::Sealing), Some(heads)) => {
                 self.set_step(session, Step::Syncing);
+                if self.config.has_bug(Planted::TakeoverWithoutHeads) {
+                    return self.takeover_voted(session, Outcome::Synced(heads));
+                }
                 self.call(Purpose::Takeover(session), |call| VoteEvent::Sync(call, heads));
             }
             (Some(Step::Freeing), Some(_)) => self.end_takeover(session),
@@ -89,7 +98,10 @@ impl Locks {
         let Some(rows) = found.and_then(|mut found| found.sessions.remove(&session)) else {
             return self.pause_takeover(session, None);
         };
-        if let Some(end) = rows.end {
+        if let Some(end) =
+            rows.end.or(self.config.has_bug(Planted::TakeoverWithoutClaim).then_some(rows.last))
+        {
+            let end = if self.config.has_bug(Planted::PublishesPastEnd) { rows.last } else { end };
             return self.publish_to(session, end);
         }
         self.takeovers.insert(session, Takeover { step: Step::Claiming(rows.last), has_claimed: true });
@@ -100,6 +112,7 @@ impl Locks {
     }
 
     fn publish_to(&mut self, session: Origin, end: u64) {
+        let end = if self.config.has_bug(Planted::FreesBeforePublishing) { 0 } else { end };
         self.set_step(session, Step::Publishing(end));
         self.publish(Purpose::Takeover(session), Dot { origin: session, seq: end });
     }

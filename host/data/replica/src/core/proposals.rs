@@ -8,6 +8,7 @@ use crate::{
     draft::{LocalBatch, LocalOp, amount},
     error::{CommitError, CoreError, invalid},
     log,
+    planted::Planted,
     proposals::{BrokenSession, Proposal, last_key, part_name, parts_key, waiting_key},
     rows::{overlay::Overlay, staging::StagedRows},
 };
@@ -91,12 +92,16 @@ impl Core {
         if last != undecided.max(self.now.vector.get(&session)) {
             return Err(unavailable("another node has taken over the turn's cluster locks; try again"));
         }
+        let last =
+            if self.config.has_bug(Planted::ReusedNumber) { self.now.vector.get(&session) } else { last };
         Ok(last + 1)
     }
 
     /// The rows that a session's undecided batches make of the values which `ops` write.
     pub(super) fn layer_under(&mut self, session: Origin, ops: &[LocalOp]) -> Result<Overlay, CoreError> {
-        let Some(state) = self.sessions.get(&session) else { return Ok(Overlay::default()) };
+        let state =
+            self.sessions.get(&session).filter(|_| !self.config.has_bug(Planted::ResolvedWithoutLayer));
+        let Some(state) = state else { return Ok(Overlay::default()) };
         let values = std::collections::BTreeSet::from_iter(ops.iter().map(|op| (op.kind, &op.key)));
         state.replay(session, &mut self.now, |op| values.contains(&(op.kind, &op.key)))
     }

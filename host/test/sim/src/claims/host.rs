@@ -1,5 +1,6 @@
 //! Runs the claims protocol on each simulated node, as a node's claims task does. The protocol of the locks contains it.
 
+use crate::holders::Planted;
 use crate::node::Asker;
 use crate::owners::{INSPECTION, Process};
 use crate::what::{ClaimWork, What};
@@ -20,8 +21,10 @@ impl World<'_> {
         };
         let config = Config::new(machine.id, voter.name.clone(), voter.voters.clone(), voter.seat.clone());
         let config = Config { timeout_ms: self.owners.timeout_ms, planted: self.owners.planted, ..config };
-        let config =
-            numax_locks::Config { claims: config, lineage: voter.lineage, planted: self.holders.planted };
+        // A process that continues the origin also continues the session.
+        voter.session.take_if(|_| machine.life.as_ref().is_none_or(|life| life.origin.is_none()));
+        let planted = if let Some(Planted::Locks(bug)) = self.holders.planted { Some(bug) } else { None };
+        let config = numax_locks::Config { claims: config, session: voter.session, planted };
         let protocol = Locks::new(config, machine.rng.next_u64());
         let peers = BTreeSet::new();
         let edits = BTreeMap::new();
@@ -237,9 +240,9 @@ impl World<'_> {
                     }
                     Outcome::Taken => self.owners.counts.taken += 1,
                     Outcome::Unavailable(_) => self.owners.counts.unavailable += 1,
-                    Outcome::Evicted | Outcome::Held(..) | Outcome::Confirmed => {}
+                    Outcome::Evicted | Outcome::Held(..) | Outcome::Confirmed | Outcome::Synced(_) => {}
                 }
-                if !self.job_wait_ended(node, call, 0, matches!(outcome, Outcome::Confirmed)) {
+                if !self.job_wait_ended(node, call, 0, matches!(outcome, Outcome::Synced(_))) {
                     self.owners.results.insert(call, outcome);
                 }
             }

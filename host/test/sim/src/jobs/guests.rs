@@ -23,7 +23,7 @@ pub(super) struct Request {
     pub(super) cancels: bool,
     /// The delay of the job that it enqueues, and that job's handler.
     pub(super) enqueues: Option<(u64, Handler)>,
-    /// Whether it holds a cluster lock.
+    /// Whether it stores its job as an earlier release did under a cluster lock.
     pub(super) needs_majority: bool,
     pub(super) rolls_back: bool,
 }
@@ -57,6 +57,15 @@ fn stored_numbers(draft: &mut Draft, name: &JobName) -> Result<Vec<Number>, Draf
         .collect())
 }
 
+/// Replaces the job that a turn has just enqueued by one that waits for a majority of the voters.
+fn require_majority(draft: &mut Draft, name: &JobName) -> Result<(), DraftError> {
+    let key = key_of(name);
+    let Some(job) = draft.map_get(&key, b"job")?.and_then(|job| Job::decode(job).ok()) else { return Ok(()) };
+    let write = if job.key.is_some() { Draft::map_set_default } else { Draft::map_set };
+    draft.map_remove(&key, b"job")?;
+    write(draft, &key, b"job", Job { needs_majority: true, ..job }.encode())
+}
+
 impl World<'_> {
     /// A request reaches a node. Returns the number of its turn, which is also that of its job.
     pub(super) fn request(&mut self, node: usize, request: Request) -> Number {
@@ -79,7 +88,6 @@ impl World<'_> {
             home,
             token,
             trace: None,
-            needs_majority: request.needs_majority,
         });
         let mut counts = self.workers.counts;
         let guest = |draft: &mut Draft| {
@@ -90,6 +98,9 @@ impl World<'_> {
             }
             if let Some(new) = &new {
                 effects.enqueues = numax_jobs::enqueue(draft, new, now_ms)?;
+                if effects.enqueues && request.needs_majority {
+                    draft.as_system(|draft| require_majority(draft, &name))?;
+                }
                 *(if effects.enqueues { &mut counts.enqueued } else { &mut counts.refused }) += 1;
             }
             if request.rolls_back { Err(DraftError::Invalid("a rollback".to_owned())) } else { Ok(effects) }

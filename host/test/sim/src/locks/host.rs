@@ -4,9 +4,10 @@ use crate::node::Asker;
 use crate::what::{LockWork, What};
 use crate::world::World;
 use numax_claims::rows::is_lock;
-use numax_crdt::{Batch, Key, NodeId};
-use numax_locks::{Effect, Event, Membership, Release, Report};
-use numax_replica::Request;
+use numax_crdt::{Batch, VersionVector};
+use numax_locks::{Edit, Effect, Event, Found, Membership, Owner, Query, Report};
+use numax_replica::{Request, Response};
+use numax_swim::State;
 use std::collections::BTreeSet;
 
 /// The longest pause before a node tells its peers of retirements again, in milliseconds. Real nodes tell them at once. The delay
@@ -17,6 +18,7 @@ impl World<'_> {
     pub(crate) fn start_locks(&mut self, node: usize) {
         if !self.holders.machines.is_empty() {
             self.lock_later(node, 0, GOSSIP_MS, LockWork::Gossip);
+            self.inspect_records(node);
         }
     }
 
@@ -46,23 +48,17 @@ impl World<'_> {
         }
     }
 
-    pub(crate) fn member_changed(&mut self, node: usize, member: NodeId) {
-        if let Some(machine) = self.holders.machines.get_mut(node) {
-            machine.known.insert(member);
-        }
-    }
-
     pub(crate) fn lock_effect(&mut self, node: usize, effect: Effect) {
         match effect {
-            Effect::Read(number, key) => self.lock_later(node, 0, 3, LockWork::Read(number, key)),
-            Effect::Release(number, release) => {
-                self.lock_later(node, 0, 3, LockWork::Release(number, release))
+            Effect::Read(number, query) => self.lock_later(node, 0, 3, LockWork::Read(number, query)),
+            Effect::Write(number, edit) => self.lock_later(node, 0, 3, LockWork::Write(number, edit)),
+            Effect::Publish(number, last) => {
+                self.enqueue(node, Asker::Publication(number), Request::Publish(last))
             }
-            Effect::Settle(number) => self.lock_later(node, 0, 3, LockWork::Settle(number)),
-            Effect::Granted(share) => self.granted(node, share),
-            Effect::Refused(share, why) => self.refused(node, share, why),
+            Effect::Granted(share, session) => self.granted(node, share, session),
+            Effect::Refused(share, refusal) => self.refused(node, share, refusal),
             Effect::Confirmed(share, result) => self.confirmed(share, result),
-            Effect::Report(Report::Recovered(_)) => self.holders.counts.recovered += 1,
+            Effect::Report(Report::TookOver(_)) => self.holders.counts.takeovers += 1,
             Effect::Report(_) | Effect::Vote(_) => {}
         }
     }
@@ -70,69 +66,91 @@ impl World<'_> {
     pub(crate) fn lock_work(&mut self, node: usize, work: LockWork) {
         match work {
             LockWork::Event(event) => self.step_locks(node, event),
-            LockWork::Read(number, key) => self.read_locks(node, number, key.as_ref()),
-            LockWork::Release(number, release) => self.submit_release(node, number, &release),
-            LockWork::Settle(number) => {
-                if let Some(life) = self.nodes.get_mut(node).and_then(|machine| machine.life.as_mut()) {
-                    let batches = life.store.core.settle();
-                    self.end_job(node, self.membership(node), Event::Settled(number, Ok(batches)));
+            LockWork::Read(number, query) => self.read_locks(node, number, &query),
+            LockWork::Write(number, edit) => self.submit_lock_edit(node, number, &edit),
+            LockWork::Done(membership, event) => {
+                if let Some(membership) = membership {
+                    self.step_locks(node, Event::Members(membership));
                 }
-            }
-            LockWork::JobDone(membership, event) => {
-                membership.into_iter().for_each(|it| self.step_locks(node, Event::Members(it)));
                 self.step_locks(node, event);
             }
             LockWork::Gossip => self.gossip(node),
             LockWork::Retired(retired) => self.learn_retirements(node, &retired),
+            LockWork::Upload(turn) => self.upload(node, turn),
             LockWork::Advance(turn) => self.advance_turn(node, turn),
             LockWork::End(turn) => self.end_guest(node, turn),
             LockWork::Abort(turn) => self.abort_turn(node, turn),
+            LockWork::Sweep(versions) => self.sweep(node, versions),
         }
         // A read may have been the storage operation at which the process was to end.
         self.died(node);
     }
 
-    fn read_locks(&mut self, node: usize, number: u64, key: Option<&Key>) {
-        let found = self.with_draft(node, |_, draft| numax_locks::read(draft, key));
-        let has_surveyed_locks = key.is_none() && found.as_ref().is_ok_and(|found| !found.is_empty());
-        let membership = has_surveyed_locks.then(|| self.membership(node)).flatten();
-        self.end_job(node, membership, Event::Read(number, found));
+    pub(super) fn query(&self, node: usize, query: &Query) -> Result<Found, String> {
+        self.with_draft(node, |core, draft| query.read(&core.reader(), draft))
     }
 
-    /// Jobs end in any order, and the protocol gets the membership only with their results.
-    fn end_job(&mut self, node: usize, membership: Option<Membership>, event: Event) {
-        self.lock_later(node, 0, 3, LockWork::JobDone(membership, event));
+    /// Reads and writes end in any order, and the protocol gets the membership only with the result of a survey.
+    fn read_locks(&mut self, node: usize, number: u64, query: &Query) {
+        let found = self.query(node, query);
+        let membership = (*query == Query::All).then(|| self.membership(node)).flatten();
+        self.lock_later(node, 0, 3, LockWork::Done(membership, Event::Read(number, found)));
     }
 
-    fn submit_release(&mut self, node: usize, number: u64, release: &Release) {
-        let entries = self.entries(node, &release.key).unwrap_or_default();
-        match self.with_draft(node, |core, draft| release.apply(&core.reader(), draft).map(|_| draft.take()))
-        {
+    fn submit_lock_edit(&mut self, node: usize, number: u64, edit: &Edit) {
+        self.note_lock_edit(node, edit);
+        match self.with_draft(node, |_, draft| edit.apply(draft).map(|()| draft.take())) {
             Ok(batch) => {
-                self.owners.give_up(entries.iter().filter(|it| it.owner == release.owner).map(|it| it.id));
-                self.enqueue(node, Asker::Release(number), Request::Commit(batch));
+                self.enqueue(node, Asker::LockEdit(number, edit.needs_heads()), Request::Commit(batch))
             }
-            Err(why) => self.released(node, number, Err(why)),
+            Err(why) => self.lock_edit_committed(node, number, Err(why)),
         }
     }
 
-    pub(crate) fn released(&mut self, node: usize, number: u64, result: Result<(), String>) {
-        self.send_to_locks(node, Event::Released(number, result));
+    /// Keeps the record of sessions, and tells the invariant `claims` which holds end.
+    fn note_lock_edit(&mut self, node: usize, edit: &Edit) {
+        match edit {
+            Edit::Open(session) => {
+                self.holders.sessions.insert(*session);
+                if let Some(machine) = self.owners.machines.get_mut(node) {
+                    machine.session = Some(*session);
+                }
+            }
+            Edit::Continue(_) => {}
+            Edit::Seal(session) => self.holders.sealed.extend([*session]),
+            Edit::Release(key, owner) => {
+                let entries = self.entries(node, key).unwrap_or_default();
+                self.owners.give_up(entries.iter().filter(|it| it.owner == *owner).map(|it| it.id));
+            }
+            Edit::Free(session) => {
+                let locks = self.query(node, &Query::All).unwrap_or_default().locks;
+                let entries = locks.iter().flat_map(|(_, entries)| entries);
+                let freed =
+                    entries.filter(|it| Owner::parse(&it.owner).is_some_and(|it| it.session == *session));
+                self.owners.give_up(freed.map(|it| it.id));
+            }
+        }
+    }
+
+    /// The result says whether the protocol needs the heads.
+    pub(crate) fn lock_edit_committed(&mut self, node: usize, number: u64, result: Result<bool, String>) {
+        let Some(core) = self.core(node) else { return };
+        let heads = result.map(|needs_heads| if needs_heads { core.heads() } else { VersionVector::new() });
+        self.lock_later(node, 0, 1, LockWork::Event(Event::Written(number, heads)));
+    }
+
+    pub(crate) fn published(&mut self, node: usize, number: u64, response: Result<Response, String>) {
+        let last = response.and_then(|response| match response {
+            Response::Published(last) => Ok(last),
+            other => Err(format!("{other:?}")),
+        });
+        self.lock_later(node, 0, 1, LockWork::Event(Event::Published(number, last)));
     }
 
     fn membership(&self, node: usize) -> Option<Membership> {
-        let life = self.nodes.get(node)?.life.as_ref()?;
-        let machine = self.holders.machines.get(node)?;
-        let alive = life.cluster.membership().members().filter(|(_, member)| member.state().lives());
-        // A node cannot list its retirements. It looks up those nodes that it has met, or whose batches it has.
-        let writers = BTreeSet::from_iter(life.store.core.vector().iter().map(|(origin, _)| origin.node));
-        let retired = machine.retired.iter().filter_map(|node| Some(self.nodes.get(*node)?.id));
-        Some(Membership {
-            members: machine.known.clone(),
-            retired: retired.filter(|id| machine.known.contains(id) || writers.contains(id)).collect(),
-            alive: alive.map(|(id, _)| id).collect(),
-            ..Membership::default()
-        })
+        let members = self.nodes.get(node)?.life.as_ref()?.cluster.membership().members();
+        let alive = members.filter(|(_, member)| member.state() == State::Alive);
+        Some(Membership { alive: alive.map(|(id, _)| id).collect(), ..Membership::default() })
     }
 
     fn gossip(&mut self, node: usize) {

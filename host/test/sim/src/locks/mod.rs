@@ -1,44 +1,71 @@
 //! Cluster locks on whole simulated nodes, with the real protocols and datastores.
 //!
-//! - `locks`: increments under one name never repeat a number, and nothing that a confirmed turn wrote or saw is lost.
-//! - `progress`: once the faults end, every name becomes free, a turn succeeds on every node, and no lock row remains.
+//! - `locks`: the turns on a name are serial on every node, none that is confirmed or seen is lost, and a void one never takes effect.
+//! - `takeover`: a failed node's names are free within 10 s, and no session is sealed without a fault of its node.
+//! - `progress`: once the faults end, every name becomes free, a turn succeeds on every node, and no hold or proposal remains.
 
+mod checks;
 mod faults;
+mod files;
 mod host;
+mod load;
 mod random;
+mod records;
+mod scripts;
+mod shares;
 mod stories;
 mod turns;
 
 pub use self::stories::Story;
-pub use crate::holders::Counts;
-pub use numax_locks::Planted;
+pub use crate::holders::{Counts, Planted, RuntimeBug};
 
 use crate::holders::Member;
 use crate::suite::each_seed;
 use crate::trace::stream;
 use crate::{Outcome, claims};
+use numax_locks::Planted as LocksBug;
+use numax_replica::Planted as CoreBug;
 use rand::RngExt;
 
 /// Each planted bug, with the story that finds it.
-pub const PLANTED: [(Planted, Story); 7] = [
-    (Planted::ReleaseBeforeBatch, Story::SlowTurn),
-    (Planted::ReplicateBeforeSync, Story::PowerCut),
-    (Planted::RestoreKeepsLineage, Story::RestoredHolder),
-    (Planted::RecoverWithMajority, Story::RetiredHolder),
-    (Planted::ReadsSkipConfirmation, Story::Reader),
-    (Planted::FreeWhenDead, Story::CutOffHolder),
-    (Planted::UnsyncedConfirmation, Story::Blackout),
+pub const PLANTED: [(Planted, Story); 25] = [
+    (Planted::Runtime(RuntimeBug::AppliesAtOnce), Story::ReturningHolder),
+    (Planted::Locks(LocksBug::IgnoresSeal), Story::ReturningHolder),
+    (Planted::Locks(LocksBug::ReleasesAfterProposing), Story::StrandedProposal),
+    (Planted::Locks(LocksBug::ReleasesAtTimeout), Story::StrandedProposal),
+    (Planted::Runtime(RuntimeBug::MixesSessions), Story::LostName),
+    (Planted::Core(CoreBug::ReusedNumber), Story::Crowd),
+    (Planted::Locks(LocksBug::PublishesLaterProposals), Story::OneWay),
+    (Planted::Runtime(RuntimeBug::ReadsWithoutLayer), Story::Crowd),
+    (Planted::Core(CoreBug::ResolvedWithoutLayer), Story::Crowd),
+    (Planted::Runtime(RuntimeBug::UnlockedReadsLayer), Story::ReturningHolder),
+    (Planted::Runtime(RuntimeBug::ReaderRespondsAtOnce), Story::ReturningHolder),
+    (Planted::Runtime(RuntimeBug::RollbackRespondsAtOnce), Story::ReturningHolder),
+    (Planted::Locks(LocksBug::SealedReaderResponds), Story::ReturningHolder),
+    (Planted::Locks(LocksBug::BallotOmitsProposals), Story::PowerCut),
+    (Planted::Locks(LocksBug::JoinsOpenBallot), Story::OneWay),
+    (Planted::Locks(LocksBug::UnsyncedConfirmation), Story::Blackout),
+    (Planted::Locks(LocksBug::TakeoverWithoutSeal), Story::ReturningHolder),
+    (Planted::Locks(LocksBug::TakeoverWithoutHeads), Story::OneWay),
+    (Planted::Locks(LocksBug::TakeoverWithoutClaim), Story::ReturningHolder),
+    (Planted::Locks(LocksBug::PublishesPastEnd), Story::ReturningHolder),
+    (Planted::Locks(LocksBug::FreesBeforePublishing), Story::OneWay),
+    (Planted::Locks(LocksBug::TakeoverNeedsWaiter), Story::Failover),
+    (Planted::Locks(LocksBug::SuspectsWithoutMajority), Story::ReturningVoter),
+    (Planted::Runtime(RuntimeBug::SweepsUndecided), Story::Files),
+    (Planted::Runtime(RuntimeBug::CleansUpUndecided), Story::Files),
 ];
 
 /// Within so many seeds, each planted bug must be found.
 pub const WITHIN: u64 = 12;
 
-/// The first seed with which a story breaks the invariant `locks` because of a planted bug.
+/// The first seed with which a story breaks the invariant `locks` or `takeover` because of a planted bug, and what it has found.
 #[must_use]
-pub fn find(bug: Planted, story: Story, first_seed: u64) -> Option<u64> {
-    let is_found =
-        |seed: &u64| run(*seed, story, Some(bug)).1.violations.first().is_some_and(|it| it.kind == "locks");
-    (first_seed..first_seed + WITHIN).find(is_found)
+pub fn find(bug: Planted, story: Story, first_seed: u64) -> Option<(u64, String)> {
+    (first_seed..first_seed + WITHIN).find_map(|seed| {
+        let found = run(seed, story, Some(bug)).1.violations.into_iter().next()?;
+        ["locks", "takeover"].contains(&found.kind).then_some((seed, found.detail))
+    })
 }
 
 /// Runs one story with one seed.
@@ -54,8 +81,10 @@ pub fn run(seed: u64, story: Story, planted: Option<Planted>) -> (Counts, Outcom
     let (mut world, voters) = claims::with_voters(&plan, is_random, rng);
     world.holders.machines.resize_with(plan.nodes.len(), Member::default);
     world.holders.planted = planted;
+    if let Some(Planted::Core(bug)) = planted {
+        world.config.planted = Some(bug);
+    }
     world.wait_for_voters();
-    world.wait_until_all_are_known();
     let voters = story.tell(&mut world, voters, rng);
     world.check_locks_recover(&voters);
     let counts = world.holders.counts;
@@ -70,7 +99,7 @@ pub fn run_all(only: Option<Story>, first_seed: u64, seeds: u64, threads: usize,
     let mut is_good = true;
     for (name, story) in Story::ALL.into_iter().filter(|(_, story)| only.is_none_or(|only| only == *story)) {
         let mut confirmed = 0;
-        let mut recovered = 0;
+        let mut takeovers = 0;
         let mut broken = 0;
         let done = |(counts, outcome): (Counts, Outcome)| {
             if is_verbose {
@@ -87,18 +116,21 @@ pub fn run_all(only: Option<Story>, first_seed: u64, seeds: u64, threads: usize,
                 );
                 broken += 1;
             }
-            (confirmed, recovered) = (confirmed + counts.writes + counts.reads, recovered + counts.recovered);
+            confirmed += counts.writes + counts.reads;
+            takeovers += counts.takeovers;
             true
         };
         each_seed(first_seed, seeds, threads, |seed| run(seed, story, None), done);
-        println!("{name}: {confirmed} turns confirmed, {recovered} locks recovered, {broken} seeds broken");
+        println!("{name}: {confirmed} turns confirmed, {takeovers} takeovers, {broken} seeds broken");
         is_good &= broken == 0;
     }
     for (bug, story) in PLANTED.into_iter().filter(|_| only.is_none()) {
         let found = find(bug, story, first_seed);
-        let result = found.map_or_else(|| "NOT found".to_owned(), |seed| format!("found by seed {seed}"));
-        println!("{bug:?}: {result}");
         is_good &= found.is_some();
+        match found {
+            Some((seed, detail)) => println!("{bug:?}: found by seed {seed}: {detail}"),
+            None => println!("{bug:?}: NOT found"),
+        }
     }
     is_good
 }

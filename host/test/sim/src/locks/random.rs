@@ -1,11 +1,11 @@
 //! The random story: bursts of turns, and a fault that mostly hits while one of them has its names.
 
-use super::turns::NAMES;
-use crate::holders::{Guest, Stage};
+use super::records::{JOB, NAMES};
+use crate::families::{Call, FAMILIES};
+use crate::holders::{Guest, Stage, Work};
 use crate::plan::{Crash, Step};
 use crate::world::World;
 use numax_claims::VoterList;
-use numax_locks::Event;
 use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::{IndexedRandom, IteratorRandom, SliceRandom};
@@ -30,9 +30,11 @@ enum Fault {
     Restore,
     Retire,
     ChangeVoters,
+    TakeOver,
+    KillTaker,
 }
 
-const FAULTS: [Fault; 12] = [
+const FAULTS: [Fault; 14] = [
     Fault::Partition,
     Fault::BreakLinks,
     Fault::Kill,
@@ -45,6 +47,8 @@ const FAULTS: [Fault; 12] = [
     Fault::Restore,
     Fault::Retire,
     Fault::ChangeVoters,
+    Fault::TakeOver,
+    Fault::KillTaker,
 ];
 
 /// Returns the list that all nodes are to have in the end.
@@ -53,13 +57,14 @@ pub(super) fn tell(world: &mut World<'_>, mut voters: VoterList, rng: &mut ChaCh
     let count = rng.random_range(1..=FAULTS.len());
     let faults = FAULTS.into_iter().sample(rng, count);
     let nodes = world.nodes.len();
-    let names = rng.random_range(1..=NAMES.len());
+    let count = rng.random_range(1..=NAMES.len());
+    let names = NAMES.into_iter().sample(rng, count);
     let join_round = rng.random_range(0..ROUNDS / 2);
     for round in 0..ROUNDS {
         if round == join_round && world.nodes.last().is_some_and(|machine| machine.gone) {
             world.join(nodes - 1);
         }
-        let turns = burst(world, names, rng);
+        let turns = burst(world, &names, rng);
         let mut node = rng.random_range(0..nodes);
         if rng.random_bool(0.7) {
             node = aim_at_holder(world, rng).unwrap_or(node);
@@ -67,12 +72,14 @@ pub(super) fn tell(world: &mut World<'_>, mut voters: VoterList, rng: &mut ChaCh
         world.wait(*[0, 5, 20, 60, 200].choose(rng).unwrap_or(&0));
         turns.into_iter().filter(|_| rng.random_bool(0.05)).for_each(|turn| world.lose_client(turn));
         if rng.random_bool(0.3) {
-            world.take_snapshot(if rng.random_bool(0.5) { node } else { rng.random_range(0..nodes) });
+            world.take(&Step::Copy {
+                node: if rng.random_bool(0.5) { node } else { rng.random_range(0..nodes) },
+            });
         }
         if let Some(fault) = faults.choose(rng).filter(|_| world.members().contains(&node)) {
             inject(world, *fault, node, &mut voters, rng);
         }
-        let pause = if rng.random_bool(0.3) { 6_000 } else { 800 };
+        let pause = if rng.random_bool(0.3) { 9_000 } else { 800 };
         world.wait(rng.random_range(0..pause));
         if rng.random_bool(0.5) {
             world.heal();
@@ -85,16 +92,45 @@ pub(super) fn tell(world: &mut World<'_>, mut voters: VoterList, rng: &mut ChaCh
     voters
 }
 
-/// Begins turns on the first `names` names, several on one node at times. Retired nodes get their share.
-fn burst(world: &mut World<'_>, names: usize, rng: &mut ChaCha8Rng) -> Vec<u64> {
+/// The same turns without a fault. Then one runs for longer than a hold may last without a report.
+pub(super) fn calm(world: &mut World<'_>, rng: &mut ChaCha8Rng) {
+    for _ in 0..ROUNDS / 2 {
+        burst(world, &NAMES, rng);
+        world.wait(rng.random_range(0..1_000));
+    }
+    world.wait_until(100, |world| world.open_turns().next().is_none());
+    let turn = world.begin_turn(rng.random_range(0..world.nodes.len()), Work::increment(&[JOB], 20_000));
+    world.wait_for_response(turn);
+    world.expect_no_takeover();
+}
+
+/// A few calls on the replicated values that turns with and without locks share.
+fn shared_calls(rng: &mut ChaCha8Rng) -> Vec<Call> {
+    let count = rng.random_range(0..3);
+    let call = |_| {
+        let family = FAMILIES.into_iter().filter(|family| family.kind().is_some()).choose(rng)?;
+        let (verb, _) = family.verbs().choose(rng)?;
+        Some(Call {
+            family: family.name(),
+            verb,
+            key: 0,
+            item: rng.random_range(0..3),
+            amount: rng.random_range(1..30),
+        })
+    };
+    (0..count).filter_map(call).collect()
+}
+
+/// Begins turns on some of the names, several on one node at times. Retired nodes get their share.
+fn burst(world: &mut World<'_>, names: &[u64], rng: &mut ChaCha8Rng) -> Vec<u64> {
     let mut turns = Vec::new();
     let mut node = 0;
     for index in 0..rng.random_range(1..8) {
         if index == 0 || rng.random_bool(0.5) {
             node = rng.random_range(0..world.nodes.len());
         }
-        let count = if rng.random_bool(0.7) { 1 } else { rng.random_range(1..=names) };
-        let mut names = NAMES.into_iter().take(names).sample(rng, count);
+        let count = if rng.random_bool(0.7) { 1 } else { rng.random_range(1..=names.len()) };
+        let mut names = names.iter().copied().sample(rng, count);
         // A guest that locks in several calls can take its names in any order.
         if rng.random_bool(0.9) {
             names.sort_unstable()
@@ -108,8 +144,11 @@ fn burst(world: &mut World<'_>, names: usize, rng: &mut ChaCha8Rng) -> Vec<u64> 
             _ => Guest::Increment,
         };
         let most_ms = if rng.random_bool(0.1) { 1_000 } else { 15 };
-        turns.push(world.begin_turn(node, &names, guest, rng.random_range(0..most_ms)));
-        world.turn(rng.random_range(0..world.nodes.len()), &[], false);
+        let work = Work::new(guest, &names, rng.random_range(0..most_ms));
+        let work = Work { writes_local: rng.random_bool(0.3), calls: shared_calls(rng), ..work };
+        turns.push(world.begin_turn(node, work));
+        let unlocked = if rng.random_bool(0.5) { node } else { rng.random_range(0..world.nodes.len()) };
+        world.turn(unlocked, &shared_calls(rng), false);
         world.wait(rng.random_range(0..10));
     }
     turns
@@ -139,7 +178,8 @@ fn inject(world: &mut World<'_>, fault: Fault, node: usize, voters: &mut VoterLi
         }
         Fault::BreakLinks => world.take(&Step::Starve),
         Fault::Kill => {
-            world.take(&Step::Crash { node, how: Crash::Process, after: rng.random_range(0..3), down })
+            let down = down * rng.random_range(1..6);
+            world.take(&Step::Crash { node, how: Crash::Process, after: rng.random_range(0..3), down });
         }
         Fault::PowerCut => {
             world.take(&Step::Crash {
@@ -154,11 +194,15 @@ fn inject(world: &mut World<'_>, fault: Fault, node: usize, voters: &mut VoterLi
                 .for_each(|node| world.take(&Step::Crash { node, how: Crash::Power(0), after: 0, down }));
         }
         Fault::Stall => world.take(&Step::Pause { node, ms: down * rng.random_range(1..8) }),
-        Fault::Stop => {
-            world.close_locks(node);
-            world.take(&Step::Stop { node, down });
-            // A stalled process has not stopped.
-            world.send_to_locks(node, Event::Reopen);
+        Fault::Stop => world.stop_cleanly(node, down),
+        Fault::TakeOver => {
+            (0..nodes).filter(|_| rng.random_bool(0.5)).for_each(|at| world.take_over(node, at))
+        }
+        Fault::KillTaker => {
+            let taker = rng.random_range(0..nodes);
+            world.take_over(node, taker);
+            world.wait(rng.random_range(0..400));
+            world.take(&Step::Crash { node: taker, how: Crash::Power(rng.random()), after: 0, down });
         }
         Fault::BadDisk => world.take(&match rng.random_range(0..3) {
             0 => Step::Full { node, bytes: rng.random_range(0..400) },

@@ -1,65 +1,70 @@
 //! Turns that take cluster locks, as the runtime runs them.
 //!
-//! A turn takes its names one after another. It then reads their counters, works for a while, and commits. Its client gets a
-//! response once each name has confirmed it.
+//! A turn [takes its names](super::shares), reads their [records](super::records), works for a while, and proposes its batch. Its
+//! client gets a response once each name has confirmed it.
 
+use super::records::{self, FILE};
+use super::{files, shares};
 use crate::act::run_turn;
-use crate::families::{all_pages, set};
-use crate::holders::{Guest, Stage, Turn};
-use crate::increments::{Increment, Observation};
+use crate::holders::{Guest, RuntimeBug, Shares, Stage, Turn, Work};
+use crate::increments::Increment;
 use crate::node::Asker;
 use crate::what::LockWork;
 use crate::world::World;
-use numax_claims::TIMEOUT_MS;
-use numax_crdt::{Dot, Key, VersionVector};
-use numax_locks::{Event, Request, key_of};
-use numax_replica::{Core, Draft, DraftError};
-use std::collections::BTreeSet;
+use bytes::Bytes;
+use numax_crdt::{Dot, Key};
+use numax_locks::Failure;
+use numax_replica::{Draft, DraftError, Request};
 
-/// The names that turns lock.
-pub(super) const NAMES: [u64; 3] = [0, 1, 2];
+/// How often a turn tries again while another keeps a document, in milliseconds.
+const BUSY_MS: u64 = 20;
 
-/// The protocol numbers a turn's wish for one name. That number is the turn's, times this, plus the name.
-const SHARES: u64 = NAMES.len() as u64;
+const LARGE_VALUE_BYTES: usize = 800_000;
 
-fn counter_key(name: u64) -> Key {
-    Key::new(format!("counter {name}")).unwrap_or(Key::EMPTY)
+/// The key of a turn's node-local write.
+pub(super) fn local_key(turn: u64) -> Bytes {
+    format!("turn {turn}").into()
 }
 
-/// The increments of some names that a datastore shows.
-pub(super) fn read_counters(core: &Core, names: &[u64]) -> Result<BTreeSet<Increment>, DraftError> {
-    let draft = &mut Draft::new(core.reader(), 0);
-    let mut all = BTreeSet::new();
-    for name in names {
-        let elements =
-            all_pages(draft, |draft, range| draft.set_elements(&counter_key(*name), range, 1_000))?;
-        all.extend(elements.iter().filter_map(|element| Increment::parse(*name, element)));
+/// Writes what a turn has beside its records and its calls.
+fn write_extras(draft: &mut Draft, number: u64, work: &Work) -> Result<(), DraftError> {
+    if work.writes_local {
+        draft.kv_set(&local_key(number), Bytes::new())?;
     }
-    Ok(all)
+    for index in 0..work.large_values {
+        // The key is reserved, so that the reference model keeps no copy.
+        let key = Key::new(format!("__nx/large {index}")).unwrap_or(Key::EMPTY);
+        draft.as_system(|draft| draft.register_set(&key, vec![7; LARGE_VALUE_BYTES].into()))?;
+    }
+    Ok(())
 }
 
 impl World<'_> {
     /// A request reaches a node. Returns the number of its turn, which never opens if the node is down.
-    pub(super) fn begin_turn(&mut self, node: usize, names: &[u64], guest: Guest, work_ms: u64) -> u64 {
+    pub(super) fn begin_turn(&mut self, node: usize, work: Work) -> u64 {
         self.turns += 1;
-        if let Some(life) = self.life_number(node) {
-            let turn = Turn {
-                node,
-                life,
-                names: names.to_vec(),
-                guest,
-                work_ms,
-                deadline: self.now + TIMEOUT_MS,
-                stage: Stage::Locking,
-                asked: 0,
-                confirmations: 0,
-                observation: Observation::default(),
-                batch: None,
-            };
-            self.holders.turns.insert(self.turns, turn);
-            self.lock_later(node, 0, 0, LockWork::Advance(self.turns));
-        }
-        self.turns
+        let number = self.turns;
+        let Some(life) = self.life_number(node) else { return number };
+        let uploads = work.names.contains(&FILE) && work.guest != Guest::Read;
+        let turn = Turn {
+            node,
+            life,
+            work,
+            began: self.now,
+            stage: Stage::Locking,
+            shares: Shares::default(),
+            batch: None,
+            upload: None,
+            versions: Vec::new(),
+        };
+        self.holders.turns.insert(number, turn);
+        self.lock_later(
+            node,
+            0,
+            0,
+            if uploads { LockWork::Upload(number) } else { LockWork::Advance(number) },
+        );
+        number
     }
 
     /// The turns that have not ended, and whose process runs.
@@ -68,139 +73,168 @@ impl World<'_> {
         turns.filter(|(_, turn)| self.life_number(turn.node) == Some(turn.life))
     }
 
+    pub(super) fn open_turn(&self, number: u64) -> Option<&Turn> {
+        self.holders.turns.get(&number).filter(|turn| self.life_number(turn.node) == Some(turn.life))
+    }
+
     /// Waits until a turn has reached a stage, or has ended.
     pub(super) fn wait_for_stage(&mut self, turn: u64, stage: Stage) {
-        self.wait_until(1, |world| !world.open_turns().any(|(open, it)| open == turn && it.stage < stage));
+        self.wait_until(1, |world| world.open_turn(turn).is_none_or(|turn| turn.stage >= stage));
     }
 
     /// Waits until a turn has ended, and returns whether it is confirmed.
     pub(super) fn wait_for_response(&mut self, turn: u64) -> bool {
-        self.wait_until(5, |world| world.open_turns().all(|(open, _)| open != turn));
+        self.wait_until(5, |world| world.open_turn(turn).is_none());
         self.holders.confirmed.contains(&turn)
     }
 
-    pub(super) fn granted(&mut self, node: usize, share: u64) {
-        self.lock_later(node, 0, 1, LockWork::Advance(share / SHARES));
+    pub(crate) fn uploaded(&mut self, node: usize, number: u64, is_stored: bool) {
+        self.lock_later(
+            node,
+            0,
+            0,
+            if is_stored { LockWork::Advance(number) } else { LockWork::Abort(number) },
+        );
     }
 
-    pub(super) fn refused(&mut self, node: usize, share: u64, why: String) {
-        self.holders.counts.refused += 1;
-        self.holders.last_error = why;
-        self.lock_later(node, 0, 1, LockWork::Abort(share / SHARES));
-    }
-
-    pub(super) fn advance_turn(&mut self, node: usize, number: u64) {
-        let unix_ms = self.nodes.get(node).map_or(0, |machine| machine.wall(self.now));
-        let Some(turn) = self.holders.turns.get_mut(&number) else { return };
-        let Some(&name) = turn.names.get(turn.asked) else { return self.run_guest(node, number) };
-        turn.asked += 1;
-        let key = key_of("app", &name.to_string()).unwrap_or(Key::EMPTY);
-        let request = Request { key, unix_ms, deadline: turn.deadline };
-        self.send_to_locks(node, Event::Lock(number * SHARES + name, request));
-    }
-
-    fn run_guest(&mut self, node: usize, number: u64) {
+    pub(super) fn run_guest(&mut self, node: usize, number: u64) {
         let Some(mut turn) = self.holders.turns.remove(&number) else { return };
         let result = self.read_and_increment(number, &mut turn);
-        let work_ms = turn.work_ms;
-        self.holders.turns.insert(number, Turn { stage: Stage::Running, ..turn });
+        let work_ms = turn.work.work_ms;
+        if result.is_ok() {
+            turn.stage = Stage::Running;
+        }
+        self.holders.turns.insert(number, turn);
         match result {
             Ok(()) => self.lock_later(node, work_ms, work_ms, LockWork::End(number)),
+            Err(DraftError::Busy(_)) => self.lock_later(node, BUSY_MS, BUSY_MS, LockWork::Advance(number)),
+            Err(DraftError::Invalid(why)) => self.oracle.violation("turns", format!("turn {number}: {why}")),
             Err(_) => self.abort_turn(node, number),
         }
     }
 
     fn read_and_increment(&mut self, number: u64, turn: &mut Turn) -> Result<(), DraftError> {
         let Some(core) = self.core(turn.node) else { return Ok(()) };
-        turn.observation = self.holders.increments.observe(&turn.names, read_counters(core, &turn.names)?);
-        if turn.guest == Guest::Read {
-            return Ok(());
+        let session = turn.shares.session.filter(|_| !self.holders.has_bug(RuntimeBug::AppliesAtOnce));
+        let mut seen = core.rows_vector().clone();
+        if let Some(session) = session
+            && let Ok(Some(last)) = core.reader().undecided(session)
+        {
+            seen.set_max(session, last.number);
         }
-        let mut draft = Draft::new(core.reader(), 0);
-        let seen = core.rows_vector().clone();
-        let mut deeds = run_turn(&mut draft, number, &[])?;
-        let mut wrote = Vec::new();
-        for &name in &turn.names {
-            let last = turn.observation.saw.iter().rfind(|it| it.name == name).map_or(0, |it| it.number);
-            let increment = Increment { name, number: last + 1, turn: number };
-            set::add(&mut draft, &counter_key(name), increment.element(), &mut deeds)?;
-            wrote.push(increment);
+        let draft = &mut Draft::new(core.reader(), 0);
+        draft.load_inline(true);
+        draft.set_session(session.filter(|_| !self.holders.has_bug(RuntimeBug::ReadsWithoutLayer)));
+        let mut observation = records::read(draft, &turn.work.names)?;
+        draft.set_session(session);
+        if turn.work.guest != Guest::Read {
+            let mut deeds = run_turn(draft, number, &turn.work.calls)?;
+            write_extras(draft, number, &turn.work)?;
+            let next = |last: &Increment| Increment { number: last.number + 1, turn: number, ..*last };
+            let wrote: Vec<_> = observation.saw.iter().map(next).collect();
+            for &increment in &wrote {
+                records::write(draft, increment, &mut deeds)?;
+                if increment.name == FILE {
+                    files::write(draft, turn, &increment.element())?;
+                }
+            }
+            if turn.work.guest == Guest::Increment {
+                self.oracle.attempted(number, deeds, seen);
+                turn.batch = Some(draft.take());
+                observation.wrote = wrote;
+            }
         }
-        if turn.guest == Guest::Increment {
-            self.oracle.attempted(number, deeds, seen);
-            (turn.batch, turn.observation.wrote) = (Some(draft.take()), wrote);
-        } else {
-            draft.rollback();
-        }
+        self.holders.increments.observe(number, observation);
         Ok(())
     }
 
     pub(super) fn end_guest(&mut self, node: usize, number: u64) {
-        let syncs_first =
-            self.process(node).is_some_and(|process| process.protocol.syncs_before_replication());
         let Some(turn) = self.holders.turns.get_mut(&number) else { return };
-        match turn.batch.take() {
-            Some(mut batch) => {
-                if syncs_first {
-                    batch.sync_first();
-                }
-                turn.stage = Stage::Committing;
-                self.stats.turns += 1;
-                self.enqueue(node, Asker::LockedTurn(number), numax_replica::Request::Commit(batch));
-            }
-            None if turn.guest == Guest::Trap => self.abort_turn(node, number),
-            None => self.locked_turn_committed(node, number, None),
+        let guest = turn.work.guest;
+        if let Some(mut batch) = turn.batch.take() {
+            let upload = turn.upload.take();
+            batch.on_published(move || drop(upload));
+            turn.stage = Stage::Committing;
+            self.holders.local_writers.extend(turn.work.writes_local.then_some((number, node)));
+            self.stats.turns += 1;
+            self.enqueue(node, Asker::LockedTurn(number), Request::Commit(batch));
+            return self.start_sweep(node, number);
+        }
+        self.start_sweep(node, number);
+        let bug = if guest == Guest::Read {
+            RuntimeBug::ReaderRespondsAtOnce
+        } else {
+            RuntimeBug::RollbackRespondsAtOnce
+        };
+        if guest == Guest::Trap {
+            self.cancel_turn(node, number);
+        } else if self.holders.has_bug(bug) {
+            self.give_up_names(node, number);
+            self.respond(number, Ok(()));
+        } else {
+            self.finish_names(node, number, None);
         }
     }
 
-    pub(crate) fn locked_turn_committed(&mut self, node: usize, number: u64, batch: Option<Dot>) {
-        let Some(turn) = self.holders.turns.get_mut(&number) else { return };
-        turn.stage = Stage::Confirming;
-        let batches = VersionVector::from_iter(batch.map(|dot| (dot.origin, dot.seq)));
-        for name in turn.names.clone() {
-            self.send_to_locks(node, Event::Finish(number * SHARES + name, batches.clone()));
-        }
+    pub(crate) fn locked_turn_committed(&mut self, node: usize, number: u64, proposed: Option<Dot>) {
+        self.finish_names(node, number, proposed.map(|batch| batch.seq));
+        self.inspect_records(node);
     }
 
     /// The client of a turn leaves. A commit that has begun goes on.
     pub(super) fn lose_client(&mut self, number: u64) {
-        let node = self.open_turns().find(|(open, _)| *open == number).map(|(_, turn)| turn.node);
-        node.into_iter().for_each(|node| self.lock_later(node, 0, 0, LockWork::Abort(number)));
+        if let Some(node) = self.open_turn(number).map(|turn| turn.node) {
+            self.lock_later(node, 0, 0, LockWork::Abort(number));
+        }
     }
 
     /// Ends a turn without a commit, unless it has begun one.
     pub(super) fn abort_turn(&mut self, node: usize, number: u64) {
         if self.holders.turns.get(&number).is_some_and(|turn| turn.stage < Stage::Committing) {
-            self.cancel_shares(node, number);
+            self.cancel_turn(node, number);
         }
     }
 
-    /// Ends a turn that has committed nothing.
-    pub(crate) fn cancel_shares(&mut self, node: usize, number: u64) {
-        let Some(turn) = self.holders.turns.remove(&number) else { return };
-        for name in turn.names.into_iter().take(turn.asked) {
-            self.send_to_locks(node, Event::Cancel(number * SHARES + name));
-        }
+    /// Ends a turn that has proposed nothing.
+    pub(crate) fn cancel_turn(&mut self, node: usize, number: u64) {
+        self.give_up_names(node, number);
+        self.start_sweep(node, number);
+        self.holders.turns.remove(&number);
     }
 
-    pub(super) fn confirmed(&mut self, share: u64, result: Result<(), String>) {
-        let number = share / SHARES;
-        let holders = &mut self.holders;
+    pub(super) fn confirmed(&mut self, share: u64, result: Result<(), Failure>) {
+        let number = shares::turn_of(share);
         self.trace.note((self.now, "lock", share, result.is_ok()));
-        let Some(mut turn) = holders.turns.remove(&number) else { return };
-        turn.confirmations += 1;
-        if let Err(why) = result {
-            holders.counts.unconfirmed += 1;
-            holders.last_error = why;
-        } else if turn.confirmations < turn.names.len() {
-            holders.turns.insert(number, turn);
-        } else {
-            holders.counts.writes += u64::from(turn.guest == Guest::Increment);
-            holders.counts.reads += u64::from(turn.guest != Guest::Increment);
-            holders.confirmed.insert(number);
-            if let Err(detail) = holders.increments.confirm(number, &turn.observation) {
-                self.oracle.violation("locks", detail);
+        let Some(turn) = self.holders.turns.get_mut(&number) else { return };
+        turn.shares.open.retain(|open| *open != share);
+        if result.is_err() || turn.shares.open.is_empty() {
+            self.respond(number, result);
+        }
+    }
+
+    fn respond(&mut self, number: u64, result: Result<(), Failure>) {
+        let holders = &mut self.holders;
+        let Some(turn) = holders.turns.remove(&number) else { return };
+        let kept = match result {
+            Ok(()) => {
+                holders.counts.writes += u64::from(turn.work.guest == Guest::Increment);
+                holders.counts.reads += u64::from(turn.work.guest != Guest::Increment);
+                holders.confirmed.insert(number);
+                holders.increments.count(number).and_then(|()| self.check_local_write(number))
             }
+            Err(Failure::Unknown(why)) => {
+                holders.counts.unconfirmed += 1;
+                holders.last_error = why;
+                Ok(())
+            }
+            Err(Failure::Void(why)) => {
+                holders.counts.void += 1;
+                holders.last_error = why;
+                holders.increments.void(number)
+            }
+        };
+        if let Err(detail) = kept {
+            self.oracle.violation("locks", detail);
         }
     }
 }

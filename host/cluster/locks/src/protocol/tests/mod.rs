@@ -1,38 +1,39 @@
 //! The rules, one at a time. The simulator tests them together, under random faults.
 
+mod takeover;
 mod world;
 
 use bytes::Bytes;
 use numax_claims::Edit;
-use numax_crdt::{Key, VersionVector};
+use numax_crdt::Key;
 use numax_replica::Keys;
 
 use self::world::{World, key};
-use crate::{Event, HOLD_MS, Release, Report};
+use crate::{Event, Failure, Found};
+
+/// Longer than a hold is granted to further turns, in milliseconds.
+const HOLD_MS: u64 = 100;
 
 fn value() -> Key {
     Key::new("value").unwrap()
 }
 
 impl World {
+    /// What an unlocked reader sees.
     fn get(&self, node: usize) -> u8 {
         self.draft(node).register_get(&value()).unwrap().map_or(0, |bytes| bytes[0])
     }
 
-    /// Commits a read-modify-write for the turn that got its lock last.
-    fn increment(&mut self, node: usize, turn: u64) -> VersionVector {
-        assert_eq!(self.granted.last(), Some(&turn), "refused: {:?}", self.refused);
-        let next = self.get(node) + 1;
-        self.write(node, |draft| draft.register_set(&value(), vec![next].into()))
-    }
-
+    /// Ends a turn with a read-modify-write.
     fn finish(&mut self, node: usize, turn: u64) {
-        let batch = self.increment(node, turn);
-        self.step(node, Event::Finish(turn, batch));
+        self.end(node, turn, |draft| {
+            let next = draft.register_get(&value())?.map_or(0, |bytes| bytes[0]) + 1;
+            draft.register_set(&value(), vec![next].into())
+        });
     }
 
     fn is_free(&self) -> bool {
-        (0..self.nodes.len()).all(|node| self.found(node).is_empty())
+        (0..self.nodes.len()).all(|node| self.found(node) == Found::default())
     }
 }
 
@@ -57,11 +58,13 @@ fn waiting_turns_share_a_hold_and_a_ballot() {
     world.slow.extend([(0, 1), (0, 2), (0, 3)]);
     turns[..3].iter().for_each(|turn| world.finish(0, *turn));
     // The last turn only reads, but it has seen batches that no majority stores.
-    world.step(0, Event::Finish(turns[3], VersionVector::new()));
+    world.end(0, turns[3], |_| Ok(()));
     assert!(world.confirmed.is_empty() && !world.is_free());
+    assert_eq!(world.get(0), 0);
     world.slow.clear();
     world.pass(5);
     assert!(turns.iter().all(|turn| world.confirmed[turn].is_ok()) && world.is_free());
+    assert_eq!(world.get(1), 3);
     let counters = world.nodes[0].locks.counters();
     assert_eq!((counters.holds, counters.granted, counters.ballots), (1, 4, 2));
 }
@@ -86,12 +89,12 @@ fn an_eviction_does_not_replace_a_release_that_is_on_its_way() {
     world.cut_off([3]);
     world.slow.extend([(0, 1), (0, 2), (1, 2), (2, 1)]);
     let first = world.lock(0, "seat");
-    // One voter gets only the attempt, and the other also the mark. Neither gets the turn's batch or the release.
+    // One voter gets only the attempt, and the other also the mark. Neither gets the release, or the batch before it.
     for voter in [1, 2] {
         world.deliver(0, voter);
         world.pass(5);
     }
-    world.increment(0, first);
+    world.write(0, |draft| draft.register_set(&value(), vec![1].into()));
     world.step(0, Event::Cancel(first));
     let second = world.lock(1, "seat");
     world.pass(2_000);
@@ -111,13 +114,11 @@ fn a_later_turn_overwrites_one_whose_clock_was_two_hours_ahead() {
         let turn = world.lock(node, "seat");
         let now_ms = world.wall(node);
         let text = Bytes::from(text);
-        assert_eq!(world.granted.last(), Some(&turn));
-        let batch = world.write(node, |draft| {
+        world.end(node, turn, |draft| {
             draft.register_set(&value(), text.clone())?;
             draft.map_set(&value(), b"field", text.clone())?;
             numax_expiry::set(draft, &value(), text.clone(), 86_400_000, now_ms)
         });
-        world.step(node, Event::Finish(turn, batch));
     }
     assert!(
         !world.nodes[1].core.clocks().ahead.is_empty(),
@@ -141,16 +142,16 @@ fn released_locks_leave_no_rows_and_no_state_and_held_ones_count_for_no_quota() 
         let turn = world.lock(0, name);
         let all_claims = Keys { kind: Some(numax_crdt::Kind::CLAIMS), start: String::new(), below: true };
         assert_eq!(world.nodes[0].core.reader().stored(&[all_claims], u64::MAX).unwrap(), 0);
-        world.step(0, Event::Finish(turn, VersionVector::new()));
+        world.finish(0, turn);
     };
     take(&mut world, "first");
     let before = stored(&world);
-    (0..300).for_each(|number| take(&mut world, &format!("key {number}")));
-    // The row with the heads holds a larger number by now.
-    assert!(stored(&world) <= before + 8, "{} bytes after {before}", stored(&world));
+    (0..200).for_each(|number| take(&mut world, &format!("key {number}")));
+    // The rows that name the latest batches hold larger numbers by now.
+    assert!(stored(&world) <= before + 32, "{} bytes after {before}", stored(&world));
     let locks = &world.nodes[0].locks;
     assert!(
-        locks.names.is_empty() && locks.turns.is_empty() && locks.calls.is_empty() && locks.reads.is_empty()
+        locks.names.is_empty() && locks.turns.is_empty() && locks.open.is_empty() && locks.ended.is_empty()
     );
 }
 
@@ -158,71 +159,13 @@ fn released_locks_leave_no_rows_and_no_state_and_held_ones_count_for_no_quota() 
 fn a_veto_that_has_outlived_its_attempt_is_removed() {
     let mut world = World::new();
     let turn = world.lock(0, "seat");
-    let veto = Edit::Veto(key("seat"), world.found(0)[0].1[0].clone());
+    let veto = Edit::Veto(key("seat"), world.found(0).locks[0].1[0].clone());
     world.step(0, Event::Cancel(turn));
     let reader = world.nodes[1].core.reader();
     world.write(1, |draft| veto.apply(&reader, draft));
-    assert_eq!(world.found(1), [(key("seat"), Vec::new())]);
+    assert_eq!(world.found(1).locks, [(key("seat"), Vec::new())]);
     world.pass(5_000);
     assert!(world.is_free());
-}
-
-#[test]
-fn a_lock_stays_with_a_holder_that_is_down_until_it_returns() {
-    let mut world = World::new();
-    let first = world.lock(0, "seat");
-    world.cut_off([0]);
-    world.increment(0, first);
-    let second = world.lock(1, "seat");
-    world.pass(20_000);
-    assert!(
-        world.refused[&second].starts_with("node a holds the lock and is unreachable"),
-        "{:?}",
-        world.refused
-    );
-    let reports =
-        Vec::from_iter(world.reports.iter().filter(|(node, _)| *node == 1).map(|(_, report)| report));
-    assert_eq!(reports, [&Report::HolderDown { node: "a".to_owned(), key: key("seat"), locks: 1 }]);
-    world.restart(0, 1);
-    world.cut_off([]);
-    world.pass(5);
-    assert!(world.is_free() && world.get(1) == 1);
-}
-
-#[test]
-fn a_retired_holders_lock_is_freed_only_with_the_batch_that_one_member_has() {
-    let mut world = World::new();
-    let first = world.lock(0, "seat");
-    world.slow.extend([(0, 1), (0, 2), (3, 1), (3, 2)]);
-    world.increment(0, first);
-    world.pass(5);
-    world.cut_off([3]);
-    world.retire(0);
-    let second = world.lock(1, "seat");
-    world.pass(12_000);
-    assert!(world.refused[&second].contains("retired or restored"), "{:?}", world.refused);
-    assert!(world.reports.contains(&(1, Report::RecoveryWaits(vec!["d".to_owned()]))), "{:?}", world.reports);
-    // The member has answered, but its batch has not arrived.
-    world.cut_off([0]);
-    let third = world.lock(1, "seat");
-    world.pass(2_000);
-    assert_eq!((&world.granted[..], world.get(1)), (&[first][..], 0));
-    world.slow.clear();
-    world.pass(1_000);
-    assert_eq!((&world.granted[..], world.get(1)), (&[first, third][..], 1));
-}
-
-#[test]
-fn a_new_lineage_frees_its_lock_only_after_every_member_has_answered() {
-    let mut world = World::new();
-    world.lock(0, "seat");
-    world.cut_off([3]);
-    world.restart(0, 2);
-    world.pass(8_000);
-    assert_eq!((world.found(0).len(), world.nodes[0].locks.recovery_waits_for()), (1, vec!["d".to_owned()]));
-    world.cut_off([]);
-    world.pass(2_000);
-    assert!(world.is_free() && world.reports.contains(&(0, Report::Recovered(key("seat")))));
 }
 
 #[test]
@@ -232,24 +175,14 @@ fn a_turn_is_not_confirmed_on_the_minority_side_and_later_ones_fail_at_once() {
     world.cut_off([0]);
     world.finish(0, turn);
     world.pass(6_000);
-    assert!(world.confirmed[&turn].as_ref().is_err_and(|why| why.contains("a lock needs 2 of the voters")));
+    let result = &world.confirmed[&turn];
+    assert!(
+        matches!(result, Err(Failure::Unknown(why)) if why.contains("a lock needs 2 of the voters")),
+        "{result:?}"
+    );
+    world.pass(1_000);
     let next = world.lock(0, "other");
-    assert!(world.refused[&next].contains("b is unreachable"), "{:?}", world.refused);
-    world.cut_off([]);
-    assert!(world.is_free() && world.get(2) == 1);
-}
-
-#[test]
-fn a_turn_is_not_confirmed_after_a_forced_release() {
-    let mut world = World::new();
-    let turn = world.lock(0, "seat");
-    let owner = world.found(1)[0].1[0].owner.clone();
-    let release = Release { key: key("seat"), owner, after: VersionVector::new() };
-    let reader = world.nodes[1].core.reader();
-    world.write(1, |draft| release.apply(&reader, draft).map(drop));
-    world.pass(5);
-    world.finish(0, turn);
-    assert!(world.confirmed[&turn].as_ref().is_err_and(|why| why.contains("released by an operator")));
+    assert!(world.why_refused(next).contains("b is unreachable"), "{:?}", world.refused);
 }
 
 #[test]
@@ -259,7 +192,7 @@ fn a_closing_node_refuses_turns_and_releases_after_the_running_one() {
     let waiting = world.lock(0, "seat");
     world.step(0, Event::Close { reason: "it stops".to_owned(), deadline: world.now + 100 });
     let late = world.lock(0, "other");
-    assert_eq!([&world.refused[&waiting], &world.refused[&late]], ["it stops"; 2]);
+    assert_eq!([world.why_refused(waiting), world.why_refused(late)], ["it stops"; 2]);
     assert!(!world.nodes[0].locks.has_released_all());
     world.finish(0, running);
     assert!(world.confirmed[&running].is_ok() && world.is_free() && world.nodes[0].locks.has_released_all());

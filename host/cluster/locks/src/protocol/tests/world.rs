@@ -4,11 +4,15 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use numax_claims::{Effect as Vote, Event as VoteEvent, Seat, VoterList, rows};
-use numax_crdt::{Ask, Dot, Key, NodeId, VersionVector};
-use numax_replica::{Applied, Core, CoreConfig, Draft, DraftError, LocalBatch, Request, Response};
+use numax_crdt::{Ask, Key, NodeId, Origin};
+use numax_replica::{
+    Applied, CommitTicket, Core, CoreConfig, Draft, DraftError, LocalBatch, Request, Response,
+};
 use numax_store::{MemDisk, MemGenerations};
 
-use crate::{Config, Effect, Event, Found, Locks, Membership, Report, key_of};
+use crate::{
+    Config, Effect, Ending, Event, Failure, Found, Locks, Membership, Query, Refusal, Report, key_of,
+};
 
 /// The wall clock at the start, in Unix milliseconds.
 const START_MS: u64 = 1_800_000_000_000;
@@ -31,18 +35,19 @@ pub struct World {
     pub now: u64,
     /// The turns in the order in which they got their locks.
     pub granted: Vec<u64>,
-    pub refused: BTreeMap<u64, String>,
-    pub confirmed: BTreeMap<u64, Result<(), String>>,
+    pub refused: BTreeMap<u64, Refusal>,
+    pub confirmed: BTreeMap<u64, Result<(), Failure>>,
     pub reports: Vec<(usize, Report)>,
     /// Pairs of nodes between which no batch travels.
     pub slow: BTreeSet<(usize, usize)>,
     cut: BTreeSet<usize>,
-    retired: BTreeSet<NodeId>,
+    /// The session that has granted each turn its lock.
+    sessions: BTreeMap<u64, Origin>,
     events: VecDeque<(usize, Event)>,
     last_number: u64,
 }
 
-fn id(node: usize) -> NodeId {
+pub fn id(node: usize) -> NodeId {
     NodeId([node as u8; 32])
 }
 
@@ -50,10 +55,10 @@ pub fn key(name: &str) -> Key {
     key_of("shop", name).unwrap()
 }
 
-fn protocol(node: usize, seat: Option<Seat>, lineage: u64, run: u64) -> Locks {
+fn protocol(node: usize, seat: Option<Seat>, run: u64) -> Locks {
     let voters = VoterList::from_iter(["a", "b", "c"]);
     Locks::new(
-        Config::new(numax_claims::Config::new(id(node), NAMES[node].to_owned(), voters, seat), lineage),
+        Config::new(numax_claims::Config::new(id(node), NAMES[node].to_owned(), voters, seat), None),
         run,
     )
 }
@@ -64,13 +69,7 @@ impl World {
             let disk = Arc::new(MemDisk::default());
             let rows = Arc::new(MemGenerations::default());
             let core = Core::open(CoreConfig::new(id(node)), disk, rows, START_MS).unwrap();
-            Node {
-                locks: protocol(node, None, 1, node as u64),
-                core,
-                skew_ms: 0,
-                seat: None,
-                log: Vec::new(),
-            }
+            Node { locks: protocol(node, None, node as u64), core, skew_ms: 0, seat: None, log: Vec::new() }
         };
         let mut world =
             Self { nodes: (0..NAMES.len()).map(node).collect(), last_number: 10, ..Self::default() };
@@ -92,25 +91,16 @@ impl World {
             let names = BTreeMap::from_iter(
                 NAMES.iter().enumerate().map(|(node, name)| (id(node), name.to_string())),
             );
-            let members = names.keys().copied().collect();
             self.events.push_back((node, Event::Vote(VoteEvent::Peers(alive.clone()))));
-            self.events.push_back((
-                node,
-                Event::Members(Membership { members, retired: self.retired.clone(), alive, names }),
-            ));
+            self.events.push_back((node, Event::Members(Membership { alive, names })));
         }
         self.settle();
     }
 
-    pub fn retire(&mut self, node: usize) {
-        self.retired.insert(id(node));
-        self.cut_off(self.cut.clone().into_iter().chain([node]));
-    }
-
-    /// Replaces a node's process. The first lineage is 1.
-    pub fn restart(&mut self, node: usize, lineage: u64) {
+    /// Replaces a node's process.
+    pub fn restart(&mut self, node: usize) {
         self.last_number += 1;
-        self.nodes[node].locks = protocol(node, self.nodes[node].seat.clone(), lineage, self.last_number);
+        self.nodes[node].locks = protocol(node, self.nodes[node].seat.clone(), self.last_number);
         self.events.push_back((node, Event::Vote(VoteEvent::Applied(self.nodes[node].core.vector()))));
         self.cut_off(self.cut.clone());
     }
@@ -129,23 +119,46 @@ impl World {
         self.settle();
     }
 
-    /// Starts a turn, and returns its number.
+    /// Starts a turn that waits for a takeover if it must, and returns its number.
     pub fn lock(&mut self, node: usize, name: &str) -> u64 {
+        self.request(node, name, true)
+    }
+
+    pub fn request(&mut self, node: usize, name: &str, awaits_takeover: bool) -> u64 {
         self.last_number += 1;
-        let request = crate::Request { key: key(name), unix_ms: self.wall(node), deadline: self.now + 5_000 };
+        let deadline = self.now + 10_000;
+        let request = crate::Request { key: key(name), unix_ms: self.wall(node), deadline, awaits_takeover };
         self.step(node, Event::Lock(self.last_number, request));
         self.last_number
     }
 
-    /// Commits what a turn writes. The result is for [`Event::Finish`].
+    /// Ends a turn that has its lock, and proposes what it writes.
+    pub fn end(&mut self, node: usize, turn: u64, write: impl FnOnce(&mut Draft) -> Result<(), DraftError>) {
+        let Some(&session) = self.sessions.get(&turn) else { panic!("refused: {:?}", self.refused) };
+        let wrote = self.write(node, |draft| {
+            draft.set_session(Some(session));
+            write(draft)
+        });
+        let wrote = wrote.proposed.map(|batch| batch.seq);
+        let undecided = self.nodes[node].core.reader().undecided(session).unwrap();
+        self.step(node, Event::Finish(turn, Ending { session, wrote, undecided }));
+    }
+
     pub fn write(
         &mut self,
         node: usize,
         write: impl FnOnce(&mut Draft) -> Result<(), DraftError>,
-    ) -> VersionVector {
+    ) -> CommitTicket {
         let mut draft = self.draft(node);
         write(&mut draft).unwrap();
-        VersionVector::from_iter(self.commit(node, draft.take()).map(|dot| (dot.origin, dot.seq)))
+        self.commit(node, draft.take())
+    }
+
+    pub fn why_refused(&self, turn: u64) -> &str {
+        match self.refused.get(&turn) {
+            Some(Refusal::Unavailable(why)) => why,
+            other => panic!("{other:?}"),
+        }
     }
 
     pub fn wall(&self, node: usize) -> u64 {
@@ -158,14 +171,17 @@ impl World {
         draft
     }
 
-    /// All locks that have rows on a node.
+    /// All holds and proposals that have rows on a node.
     pub fn found(&self, node: usize) -> Found {
-        crate::read(&mut self.draft(node), None).unwrap()
+        Query::All.read(&self.nodes[node].core.reader(), &mut self.draft(node)).unwrap()
     }
 
-    fn commit(&mut self, node: usize, batch: LocalBatch) -> Option<Dot> {
+    fn commit(&mut self, node: usize, batch: LocalBatch) -> CommitTicket {
+        if batch.is_empty() {
+            return CommitTicket::nothing(0);
+        }
         match self.run(node, Request::Commit(batch)) {
-            Response::Committed(ticket) => ticket.dot,
+            Response::Committed(ticket) => ticket,
             other => panic!("{other:?}"),
         }
     }
@@ -221,15 +237,19 @@ impl World {
         let reader = self.nodes[node].core.reader();
         let event = match effect {
             Effect::Vote(effect) => return self.carry_out_vote(node, effect),
-            Effect::Read(number, key) => {
-                Event::Read(number, Ok(crate::read(&mut draft, key.as_ref()).unwrap()))
+            Effect::Read(number, query) => Event::Read(number, Ok(query.read(&reader, &mut draft).unwrap())),
+            Effect::Write(number, edit) => {
+                self.write(node, |draft| edit.apply(draft));
+                Event::Written(number, Ok(self.nodes[node].core.heads()))
             }
-            Effect::Release(number, release) => {
-                let result = release.apply(&reader, &mut draft).map(|_| _ = self.commit(node, draft.take()));
-                Event::Released(number, result.map_err(|error| error.to_string()))
+            Effect::Publish(number, last) => match self.run(node, Request::Publish(last)) {
+                Response::Published(last) => Event::Published(number, Ok(last)),
+                other => panic!("{other:?}"),
+            },
+            Effect::Granted(turn, session) => {
+                self.sessions.insert(turn, session);
+                return self.granted.push(turn);
             }
-            Effect::Settle(number) => Event::Settled(number, Ok(self.nodes[node].core.settle())),
-            Effect::Granted(turn) => return self.granted.push(turn),
             Effect::Refused(turn, why) => return assert_eq!(self.refused.insert(turn, why), None),
             Effect::Confirmed(turn, result) => return assert_eq!(self.confirmed.insert(turn, result), None),
             Effect::Report(report) => return self.reports.push((node, report)),
@@ -253,7 +273,7 @@ impl World {
             }
             Vote::Write(number, edit) => {
                 edit.apply(&reader, &mut draft).unwrap();
-                VoteEvent::Written(number, Ok(self.commit(node, draft.take())))
+                VoteEvent::Written(number, Ok(self.commit(node, draft.take()).dot))
             }
             Vote::Inspect(inspection) => {
                 let findings = inspection.read(&reader.vector(), &mut draft).unwrap();
