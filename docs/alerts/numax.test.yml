@@ -91,7 +91,7 @@ tests:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations:
               summary: a sees a name that has been locked for over a minute.
-              description: Run `numax status` to see the holder, then start or retire that node; see docs/guides/locks.md.
+              description: Run `numax status` to see the holder, and check that a majority of the voters runs; see docs/guides/locks.md.
       - {alertname: NumaxLockStuck, eval_time: 4m, exp_alerts: []}
 
   - interval: 1m

@@ -46,7 +46,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} sees a name that has been locked for over a minute."
-          description: Run `numax status` to see the holder, then start or retire that node; see docs/guides/locks.md.
+          description: Run `numax status` to see the holder, and check that a majority of the voters runs; see docs/guides/locks.md.
 
       - alert: NumaxJobsFailed
         expr: numax_jobs{state="failed"} > 0

@@ -14,8 +14,8 @@ import (
 // Pass all names in one call: the node sorts them, so two turns cannot wait for each other. Only [Commit], the response and the
 // end of the call may end the turn. A request, a sleep, a claim or waiting for a body stops the guest and rolls the turn back.
 //
-// It is numax.ErrUnavailable without a majority of the voters, and after 5 s of waiting. It is numax.ErrInvalid for more than
-// 100 locks in one turn, and if the turn has already edited a document.
+// It is numax.ErrUnavailable without a majority of the voters, and after 5 s of waiting, or 10 s if the holder has failed.
+// It is numax.ErrInvalid for more than 100 locks in one turn, and if the turn has already edited a document.
 func Lock(names ...string) error { return numax_runtime_turn.Lock(names) }
 
 // Once returns true for the first turn with this key, on any node, and false for repeats in the next 24 hours. It locks the key

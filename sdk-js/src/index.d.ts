@@ -397,8 +397,8 @@ export const turn: {
    * Pass all names in one call: the node sorts them, so two turns cannot wait for each other. Only `commit`, the response and the
    * end of the call may end the turn. A `fetch`, a claim, or waiting for a timer or a body stops the guest and rolls the turn back.
    *
-   * It is `unavailable` without a majority of the voters, and after 5 s of waiting. It is `invalid` for more than 100 locks in one
-   * turn, and if the turn has already edited a document.
+   * It is `unavailable` without a majority of the voters, and after 5 s of waiting, or 10 s if the holder has failed.
+   * It is `invalid` for more than 100 locks in one turn, and if the turn has already edited a document.
    */
   lock(names: string | readonly string[], ...more: string[]): void;
   /**

@@ -31,8 +31,8 @@ class turn:  # noqa: N801
         Pass all names in one call: the node sorts them, so two turns cannot wait for each other. Only `commit`, the response and the
         end of the call may end the turn. A request, a sleep, a claim or waiting for a body stops the guest and rolls the turn back.
 
-        Raises `Unavailable` without a majority of the voters, and after 5 s of waiting. Raises `Invalid` for more than 100 locks in
-        one turn, and if the turn has already edited a document.
+        Raises `Unavailable` without a majority of the voters, and after 5 s of waiting, or 10 s if the holder has failed.
+        Raises `Invalid` for more than 100 locks in one turn, and if the turn has already edited a document.
         """
         listed = [names, *more] if isinstance(names, str) else [*names, *more]
         call(_host.turn.lock, [text(name, "the name of a lock") for name in listed])

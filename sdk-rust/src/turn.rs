@@ -67,8 +67,8 @@ impl<T: Names + ?Sized> Names for &T {
 /// ```
 ///
 /// # Errors
-/// `Unavailable` without a majority of the voters, and after 5 s of waiting. `Invalid` for more than 100 locks in one turn, and
-/// if the turn has already edited a document.
+/// `Unavailable` without a majority of the voters, and after 5 s of waiting, or 10 s if the holder has failed.
+/// `Invalid` for more than 100 locks in one turn, and if the turn has already edited a document.
 pub fn lock(names: impl Names) -> Result {
     Ok(host::turn::lock(&names.names())?)
 }

@@ -80,7 +80,7 @@ impl Inspector {
         }
     }
 
-    /// Keeps deployments and the recovery of locks from waiting for finished commands, until the inspector is dropped.
+    /// Keeps deployments and clean-ups from waiting for finished commands, until the inspector is dropped.
     pub async fn keep_learning_finished_commands(inspector: Weak<Self>) {
         loop {
             tokio::time::sleep(LEARN_INTERVAL).await;

@@ -52,7 +52,7 @@ impl Entry {
     }
 
     /// The entry with the lowest is dropped first. Age alone would drop the stable members, of which membership has no news. The
-    /// recovery of locks and the clean-up of uploads would then no longer wait for their batches.
+    /// clean-up of uploads would then no longer wait for their batches.
     fn priority(&self) -> (bool, bool, u64) {
         (self.serves(), self.is_present, self.seen_ms)
     }
