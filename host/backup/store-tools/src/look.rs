@@ -91,6 +91,7 @@ impl Family {
     fn has(self, store: &Store, key: &Key) -> Result<bool, DatastoreError> {
         match self {
             Self::Replicated(Kind::CLAIMS) if numax_claims::rows::is_lock(key) => Ok(false),
+            _ if numax_replica::is_proposal_key(key.as_bytes()) => Ok(false),
             Self::Replicated(kind) => is_there(store, kind, key),
             Self::Local => Ok(!store.is_past() && self.read(store, key)? != Value::Register(None)),
         }

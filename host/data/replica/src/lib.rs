@@ -49,7 +49,7 @@ pub use meta::{Meta, SCHEMA};
 pub use numax_store::{Engine, Table};
 #[cfg(feature = "planted-bugs")]
 pub use planted::Planted;
-pub use proposals::{BrokenSession, Proposal, parse_session, session_name};
+pub use proposals::{BrokenSession, Proposal, is_proposal_key, parse_session, session_name};
 pub use random::Random;
 pub use reader::{Mark, Reader};
 pub use replica::{AppliedMeters, DirLock, Durable, Meters, Moment, Paused, Replica, engine_of, lock};

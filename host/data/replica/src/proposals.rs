@@ -18,7 +18,7 @@ use bytes::Bytes;
 use numax_crdt::{Dot, Key, Origin};
 
 pub(crate) const PARTS: &str = "__nx/proposals/";
-const LAST: &str = "__nx/last-proposal/";
+pub(crate) const LAST: &str = "__nx/last-proposal/";
 pub(crate) const WAITING: &str = "__nx/proposed/";
 
 /// A batch that a session has proposed.
@@ -34,6 +34,11 @@ pub struct Proposal {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the datastore failed while turns under cluster locks were undecided; try again")]
 pub struct BrokenSession;
+
+/// Whether a key, replicated or node-local, is one of the three kinds that store proposals.
+pub fn is_proposal_key(key: &[u8]) -> bool {
+    [PARTS, LAST, WAITING].iter().any(|prefix| key.starts_with(prefix.as_bytes()))
+}
 
 /// A session as keys name it.
 pub fn session_name(session: Origin) -> String {

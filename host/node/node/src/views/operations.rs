@@ -113,8 +113,9 @@ impl State {
             let matches = |change: &&Change| {
                 // The chunks of a file have internal keys. Its manifest shows the write.
                 change.kind != Kind::BLOB_CHUNKS
-                    // The votes on a lock would bury the writes under it.
+                    // The votes on a lock, and the proposals of its turns, would bury the writes under it.
                     && !numax_claims::rows::is_lock(&change.key)
+                    && !numax_replica::is_proposal_key(change.key.as_bytes())
                     && feed.kind.is_none_or(|kind| kind == change.kind)
                     && change.key.as_bytes().starts_with(&feed.prefix)
             };
