@@ -56,7 +56,8 @@ pub struct Restore {
     pub done_ms: u64,
     /// What the operator asked for.
     pub intent: Intent,
-    /// The batches that were restored.
+    /// The batches that were restored, including proposals. The restored cluster and the one that it left behind can both publish a
+    /// proposal, and that must not look as if they had met.
     #[serde(with = "dots")]
     pub writes: VersionVector,
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use numax_crdt::{
     Key, Kind, Origin, Range, RowError, Rows, RowsInOrder, VersionVector,
-    family::{HEAD, text},
+    family::{HEAD, entries, text},
     rows::past,
 };
 use numax_store::{KvError, KvRead, Table, for_each_row};
@@ -16,6 +16,10 @@ use super::{
     scan::{engine_get, engine_scan},
     shared::row_error,
     sum,
+};
+use crate::{
+    draft::amount,
+    proposals::{LAST, parse_session},
 };
 
 /// See the module's text.
@@ -173,6 +177,25 @@ impl StateView {
         let Some((row, _)) = page.rows.first() else { return Ok(None) };
         let key = name::parse(row).map(|(_, key, _)| key);
         key.map(Some).ok_or_else(|| KvError::Corrupt { detail: "a row has an invalid name".to_string() })
+    }
+
+    /// The batches in the rows, and the [proposals](crate::Proposal) that a node with these rows may publish without hearing from a peer.
+    ///
+    /// # Errors
+    /// The engine's, or a row is damaged.
+    pub fn vector_with_proposals(&self) -> Result<VersionVector, KvError> {
+        let mut vector = self.vector().clone();
+        let mut after = None;
+        while let Some(key) = self.next_key(Kind::Register, LAST.as_bytes(), after.as_ref())? {
+            let last = entries::get(&self.value(Kind::Register, &key), Kind::Register, b"")
+                .map_err(|error| KvError::Corrupt { detail: error.to_string() })?;
+            let session = key.as_str().and_then(|key| parse_session(key.strip_prefix(LAST)?));
+            if let Some((session, last)) = session.zip(last) {
+                vector.set_max(session, amount(&last));
+            }
+            after = Some(key);
+        }
+        Ok(vector)
     }
 
     /// The number of keys and the bytes of rows of each family, in the order of [`Kind::ALL`] and then [`Kind::EXTENDED`]. Reads

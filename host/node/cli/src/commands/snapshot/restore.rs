@@ -27,7 +27,7 @@ pub(super) fn keeping_replaced<T>(
     let replaced =
         Replaced::keep(&config.datastore.value, &config.snapshot_scratch(), &options).map_err(failed)?;
     let before_switch = |rows: &StateView| {
-        adoption.store(node, rows.vector(), intent)?;
+        adoption.store(node, &rows.vector_with_proposals()?, intent)?;
         replaced.iter().try_for_each(|replaced| replaced.compare(rows))
     };
     let done = restore(&before_switch)?;
