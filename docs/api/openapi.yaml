@@ -510,7 +510,8 @@ paths:
       - locks
       summary: Release a lock without its holder
       description: |-
-        Writes that the holder committed and never confirmed can still arrive, and can then break the rule that the lock protects.
+        The node takes over all locks of the holder, whose running turns fail. A hold that cannot be taken over is only removed.
+        Its holder's unconfirmed writes can then still arrive, and break the rule that the lock protects.
         The release needs a majority of the voters. A name that is not locked gets 404.
       operationId: release_lock
       parameters:
@@ -2819,6 +2820,9 @@ components:
       - since_ms
       - state
       properties:
+        can_be_taken_over:
+          type: boolean
+          description: False for a hold that an older version of numax took. Only its holder can release that without a risk.
         kind:
           $ref: '#/components/schemas/LockKind'
           description: The call that took it.
@@ -2867,6 +2871,22 @@ components:
       - attempt
       - holder-down
       - recovering
+      - abandoned
+    LockTakeover:
+      type: object
+      description: A takeover of a node's locks.
+      required:
+      - node
+      - time_ms
+      properties:
+        node:
+          type: string
+          description: The name of the node that held them, or the first eight digits of its id.
+        time_ms:
+          type: integer
+          format: int64
+          description: When they became free, in Unix milliseconds.
+          minimum: 0
     LogRecord:
       type: object
       description: One record of the node's log.
@@ -3331,6 +3351,11 @@ components:
           format: int64
           description: When the node's newest snapshot in its own folder or bucket began, in Unix milliseconds.
           minimum: 0
+        last_takeover:
+          oneOf:
+          - $ref: '#/components/schemas/LockTakeover'
+            description: The last takeover of locks that this node has run since it started.
+          - type: 'null'
         listeners:
           type: object
           description: The `http` and `cluster` addresses.
@@ -3514,7 +3539,7 @@ components:
           type: array
           items:
             type: string
-          description: The node's copies, last snapshot and certificate expiry, in words.
+          description: The node's copies, last snapshot, certificate expiry and last takeover of locks, in words.
         severity:
           $ref: '#/components/schemas/Severity'
           description: The severity of the summary.

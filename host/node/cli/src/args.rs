@@ -316,8 +316,8 @@ pub(crate) enum Command {
     Claims(ClaimsArgs),
     /// List and release cluster locks on a running node
     ///
-    /// Lists the names that `turn.lock` and `turn.once` hold on any node, oldest first. A name stays locked while its holder is
-    /// down. Start that node or retire it; `numax locks release` is the last resort.
+    /// Lists the names that `turn.lock` and `turn.once` hold on any node, oldest first. If a holder fails, the other nodes free
+    /// its names within 10 s, while a majority of the voters runs.
     #[command(after_help = "Examples:\n  \
         numax locks --data ./data\n  \
         numax locks release event:7")]

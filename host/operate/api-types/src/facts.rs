@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use crate::{TablesFacts, VoterFacts};
+use crate::{LockTakeover, TablesFacts, VoterFacts};
 
 /// The status of a node.
 #[derive(Debug, Clone, Serialize, ToSchema)]
@@ -50,6 +50,8 @@ pub struct NodeFacts {
     pub voters: Vec<VoterFacts>,
     /// Whether this node can reach a majority of the voters. True outside a cluster, and null in a cluster without voters.
     pub majority_reachable: Option<bool>,
+    /// The last takeover of locks that this node has run since it started.
+    pub last_takeover: Option<LockTakeover>,
     /// When the node's newest snapshot in its own folder or bucket began, in Unix milliseconds.
     pub last_snapshot_ms: Option<u64>,
     /// How far back the node can read its data.

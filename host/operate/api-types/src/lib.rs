@@ -48,7 +48,7 @@ pub use jobs::{
     AttemptCounts, JobAction, JobDetail, JobFacts, JobPage, JobQuery, JobSelection, JobState, JobsChanged,
     QueueFacts, QueueList, QueueState,
 };
-pub use locks::{LockFacts, LockKind, LockList, LockQuery, LockState};
+pub use locks::{LockFacts, LockKind, LockList, LockQuery, LockState, LockTakeover};
 pub use logs::{Level, LogRecord};
 pub use metrics::prometheus;
 pub use policy_checks::{CheckOutcome, CheckResult, CheckResults, ChecksQuery};

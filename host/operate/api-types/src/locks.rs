@@ -1,5 +1,7 @@
 //! The holds on cluster locks.
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -31,6 +33,18 @@ pub struct LockFacts {
     pub since_ms: u64,
     /// Whether the hold will end by itself.
     pub state: LockState,
+    /// False for a hold that an older version of numax took. Only its holder can release that without a risk.
+    #[serde(default)]
+    pub can_be_taken_over: bool,
+}
+
+/// A takeover of a node's locks.
+#[derive(Debug, Clone, Serialize, ToSchema)]
+pub struct LockTakeover {
+    /// The name of the node that held them, or the first eight digits of its id.
+    pub node: String,
+    /// When they became free, in Unix milliseconds.
+    pub time_ms: u64,
 }
 
 /// The call that took a lock. The names of `lock` and the keys of `once` are separate.
@@ -53,10 +67,12 @@ pub enum LockState {
     Held,
     /// The vote has not ended. The name is not locked yet, and another node can remove the attempt.
     Attempt,
-    /// The holder is down or cut off. The name stays locked until it returns or is retired.
+    /// The holder is down or cut off. A majority of the voters takes the hold over.
     HolderDown,
-    /// The holder was retired, restored or repaired. The name is freed after a catch-up with every member.
+    /// This node is taking the hold over.
     Recovering,
+    /// An older version of numax has left the hold behind. An operator must release it.
+    Abandoned,
 }
 
 /// Selects which lock of a name to release.
@@ -87,6 +103,7 @@ impl LockState {
             Self::Attempt => "attempt",
             Self::HolderDown => "holder-down",
             Self::Recovering => "recovering",
+            Self::Abandoned => "abandoned",
         }
     }
 
@@ -94,9 +111,16 @@ impl LockState {
     pub fn severity(self) -> Severity {
         match self {
             Self::Held | Self::Attempt => Severity::Ok,
-            Self::HolderDown => Severity::Error,
-            Self::Recovering => Severity::Warning,
+            Self::HolderDown | Self::Recovering => Severity::Warning,
+            Self::Abandoned => Severity::Error,
         }
+    }
+}
+
+impl fmt::Display for LockTakeover {
+    /// Such as `the locks of b, 4 min ago`.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the locks of {}, {} ago", printable(&self.node), ago(self.time_ms))
     }
 }
 

@@ -74,6 +74,8 @@ pub struct ClusterMeters {
     pub lock_holds: u64,
     /// The age of the oldest of them; zero without any.
     pub oldest_lock_hold: Duration,
+    /// Takeovers of locks that this node has run.
+    pub lock_takeovers: u64,
     /// Batches that did not fit a queue. They are fetched later.
     pub pushes_dropped: u64,
     /// Published messages that did not fit the queue of a link.

@@ -45,6 +45,9 @@ impl Display for NodeFacts {
             writeln!(f, "identity   certificate {expiry}")?;
         }
         writeln!(f, "copies     {}\nvoters     {}", self.copies(), self.voting())?;
+        if let Some(takeover) = &self.last_takeover {
+            writeln!(f, "took over  {takeover}")?;
+        }
         writeln!(f, "snapshot   {}", self.last_snapshot())?;
         writeln!(f, "history    {}", self.history)?;
         write!(f, "datastore  {}", self.datastore.display())?;

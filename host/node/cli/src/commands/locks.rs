@@ -25,11 +25,13 @@ enum LocksCommand {
     /// List the names that are locked; this is the default
     #[command(after_help = "Example:\n  numax locks list --json")]
     List(ListArgs),
-    /// Free a name whose holder is down
+    /// Free a name without waiting for its holder
     ///
-    /// Writes that the holder committed and never confirmed can still arrive, and can then break the rule that the lock
-    /// protects. Restarting or retiring the holder frees its names without that risk. The release needs a majority of the voters.
-    /// Without --yes, it describes the hold and exits with 1.
+    /// Takes over all locks of the holder, whose running turns fail. That needs a majority of the voters. Without --yes, it
+    /// describes the hold and exits with 1.
+    ///
+    /// A hold that an older version of numax took is only removed. Its holder's unconfirmed writes can then still arrive, and
+    /// break the rule that the lock protects.
     #[command(after_help = "Examples:\n  \
         numax locks release event:7\n  \
         numax locks release event:7 --module shop --yes")]
@@ -56,7 +58,7 @@ struct ReleaseArgs {
     /// The call that took the lock, if both have this name
     #[arg(long, value_name = "KIND", value_parser = ["lock", "once"])]
     kind: Option<String>,
-    /// Accept the risk, and release the name
+    /// Release the name, and do not only describe the hold
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -92,14 +94,14 @@ fn release(args: &ReleaseArgs) -> Result<(), Failure> {
     let hold = choose(fetch(&node)?, args)?;
     if !args.yes {
         eprintln!("{}\n", explain(&hold));
-        return Err(Failure::failed("nothing was released; to accept that risk, add --yes"));
+        return Err(Failure::failed("nothing was released; to release the name, add --yes"));
     }
     let released =
         node.block_on(async |client| client.release_lock(&hold.module, &hold.name, hold.kind).await);
     let released = released.map_err(failure)?.locks;
     let line = |hold: &LockFacts| printable(&format!("released {} from {}", subject(hold), hold.node)) + "\n";
     print_checked(&if args.json { json(&released)? } else { released.iter().map(line).collect() })?;
-    for hold in &released {
+    for hold in released.iter().filter(|hold| !hold.can_be_taken_over) {
         eprintln!("{}", paragraph(&format!("warning: {}", risk(hold))));
     }
     Ok(())
@@ -142,28 +144,35 @@ fn risk(hold: &LockFacts) -> String {
     };
     let node = &hold.node;
     format!(
-        "Writes that {node} committed and never confirmed can still arrive. {result} Those writes can also overwrite confirmed ones. \
-         Once {node} has received the release, it rolls back a turn that is still open. It cannot receive it while it is cut \
-         off or paused."
+        "Writes that {node} committed and never confirmed can still arrive, unless this node has them already. {result} Those \
+         writes can also overwrite confirmed ones."
     )
 }
 
-/// Who holds the name, what frees it safely, and what a release risks.
+/// Who holds the name, what frees it without an operator, and what a release does.
 fn explain(hold: &LockFacts) -> String {
     let node = &hold.node;
-    let safer = match hold.state {
+    let outlook = match hold.state {
         LockState::Held | LockState::Attempt => {
-            "That node is running, and releases the name when its turn ends. If the hold lasts, run `numax status` there."
+            "That node is running, and releases the name when its turn ends."
         }
-        LockState::HolderDown => {
-            "That node is down or cut off. To free the name safely, start the node, or retire it if it is lost."
+        LockState::HolderDown | LockState::Recovering if hold.can_be_taken_over => {
+            "A takeover frees the name within 10 s, while a majority of the voters runs."
         }
-        LockState::Recovering => {
-            "The name is freed safely once all members are connected. `numax status` says which are missing."
+        _ => {
+            "Start that node, or retire it if it is lost. Then wait until `numax compare` succeeds, and release the name."
         }
     };
-    let held = format!("{node} has held {} for {}. {safer}", subject(hold), ago(hold.since_ms));
-    format!("{}\n\n{}", paragraph(&held), paragraph(&format!("A release is not safe. {}", risk(hold))))
+    let effect = match hold.can_be_taken_over {
+        true => format!(
+            "A release takes over all locks of {node}. Its unconfirmed turns may fail, and no rule breaks."
+        ),
+        false => {
+            format!("An older version of numax took this hold, so a release is not safe. {}", risk(hold))
+        }
+    };
+    let held = format!("{node} has held {} for {}. {outlook}", subject(hold), ago(hold.since_ms));
+    format!("{}\n\n{}", paragraph(&held), paragraph(&effect))
 }
 
 fn paragraph(text: &str) -> String {

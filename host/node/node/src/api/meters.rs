@@ -19,7 +19,8 @@ pub(crate) fn collect(modules: &Modules) -> Meters {
     let node = modules.node();
     let SnapshotStats { last_success_ms, last_failure_ms, failures } = node.snapshots().stats();
     let loaded = modules.list().into_iter().filter_map(|(_, status)| status.module);
-    let holds = Vec::from_iter(node.lock_status().locks.into_iter().filter(|lock| lock.is_held));
+    let lock_status = node.lock_status();
+    let holds = Vec::from_iter(lock_status.locks.iter().filter(|lock| lock.is_held));
     let oldest_ms = holds.iter().map(|hold| now_ms().saturating_sub(hold.since_ms)).max();
     Meters {
         store: store(node),
@@ -28,6 +29,7 @@ pub(crate) fn collect(modules: &Modules) -> Meters {
             claim_conflicts: node.claim_conflicts.as_ref().map_or(0, |conflicts| conflicts.keys()),
             lock_holds: holds.len() as u64,
             oldest_lock_hold: Duration::from_millis(oldest_ms.unwrap_or(0)),
+            lock_takeovers: lock_status.counters.takeovers,
             ..node.cluster_meters()
         },
         snapshots: SnapshotMeters { last_success_ms, last_failure_ms, failures },

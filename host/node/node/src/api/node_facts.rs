@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use numax_api_types::format::now_ms;
-use numax_api_types::{Build, NodeFacts, NodeState, Trouble};
+use numax_api_types::{Build, LockTakeover, NodeFacts, NodeState, Trouble};
 use numax_replica::Replica;
 use numax_supervisor::{Status, needs_voters};
 
@@ -51,6 +51,7 @@ pub(crate) fn collect(modules: &Modules) -> NodeFacts {
         copies_available: copies.available,
         voters: claims::voters(&voters),
         majority_reachable: voters.has_majority,
+        last_takeover: node.lock_status().last_takeover.map(|(node, time_ms)| LockTakeover { node, time_ms }),
         last_snapshot_ms: Some(node.snapshots().stats().last_success_ms).filter(|ms| *ms > 0),
         history: node.archiver().facts(),
         log_budget: open.map_or(config.op_log_budget.value.0, |open| open.log_budget),
@@ -108,7 +109,11 @@ fn troubles(
     troubles.extend(too_few_copies);
     troubles.extend(claims::troubles(voters));
     troubles.extend(node.claim_conflicts.iter().flat_map(|conflicts| conflicts.troubles()));
-    troubles.extend(locks::troubles(&node.lock_status(), now_ms()));
+    troubles.extend(locks::troubles(
+        &locks::describe(&node.lock_status().locks),
+        voters.has_majority,
+        now_ms(),
+    ));
     troubles.extend(queues.troubles(now_ms()));
     if let Some(net) = node.net() {
         troubles.extend(network::troubles(net, !node.has_only_retired_peers()));

@@ -26,7 +26,7 @@ pub(crate) async fn release(
         let absent = format!("{name} of {module} is not locked; `numax locks` lists the holds");
         return Err(Problem::absent(printable(&absent)));
     }
-    // On the minority side, the holder may be running with the majority, where the name would stay locked.
+    // A takeover that began on the minority side would fail the holder's turns long after this request.
     if node.voters().has_majority == Some(false) {
         return Err(Problem::unavailable(
             "this node reaches no majority of the voters, so nothing was released; start or reconnect them, or ask another node",

@@ -2,20 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use numax_api_types::format::{ago, clip, count};
+use numax_api_types::format::{clip, count, span};
 use numax_api_types::{LockFacts, LockKind, LockState, Trouble};
 use numax_locks::HolderState;
-use numax_locks_driver::{HeldLock, LockStatus};
+use numax_locks_driver::HeldLock;
 use numax_policy::Capability;
 use numax_runtime::Module;
 use numax_text::escape::escape;
 
-/// A recovery that nothing blocks takes about a second.
-const RECOVERY_MS: u64 = 5_000;
-
-/// An ordinary hold ends earlier: its turn waits at most 5 s for the lock, and 5 s for the confirmation. Only the holder knows why a
-/// hold lasts, so other nodes can go only by its age.
-const LONG_HOLD_MS: u64 = 15_000;
+/// A hold that no turn uses is taken over before it is this old. A younger one is not reported, because it needs no operator.
+const LONG_HOLD_MS: u64 = 20_000;
 
 /// Characters of a name in the status.
 const SHOWN_CHARS: usize = 80;
@@ -37,9 +33,11 @@ pub(crate) fn facts(lock: &HeldLock) -> LockFacts {
         state: match lock.state {
             _ if !lock.is_held => LockState::Attempt,
             HolderState::Running => LockState::Held,
+            HolderState::Down => LockState::HolderDown,
             HolderState::TakingOver => LockState::Recovering,
-            HolderState::Down | HolderState::Abandoned => LockState::HolderDown,
+            HolderState::Abandoned => LockState::Abandoned,
         },
+        can_be_taken_over: lock.can_be_taken_over,
     }
 }
 
@@ -50,77 +48,78 @@ pub(crate) fn describe(locks: &[HeldLock]) -> Vec<LockFacts> {
     all
 }
 
-/// One problem for each node and state.
-pub(crate) fn troubles(status: &LockStatus, now_ms: u64) -> Vec<Trouble> {
-    stuck_holds(&describe(&status.locks), &[], now_ms)
-}
-
-fn stuck_holds(holds: &[LockFacts], missing: &[String], now_ms: u64) -> Vec<Trouble> {
+/// One problem for each node and state. The holds must be sorted as by [`describe`].
+pub(crate) fn troubles(holds: &[LockFacts], has_majority: Option<bool>, now_ms: u64) -> Vec<Trouble> {
     let mut stuck = BTreeMap::<_, (&LockFacts, u64)>::new();
     for hold in holds {
-        let limit_ms = match hold.state {
-            LockState::Attempt => continue,
-            LockState::Held => LONG_HOLD_MS,
-            LockState::HolderDown => 0,
-            LockState::Recovering => RECOVERY_MS,
+        let is_stuck = match hold.state {
+            LockState::Attempt => false,
+            LockState::Abandoned => true,
+            _ => now_ms.saturating_sub(hold.since_ms) >= LONG_HOLD_MS,
         };
-        if now_ms.saturating_sub(hold.since_ms) >= limit_ms {
+        if is_stuck {
             stuck.entry((&hold.node_id, hold.state.name())).or_insert((hold, 0)).1 += 1;
         }
     }
-    stuck.into_values().map(|(oldest, names)| trouble(oldest, names, missing)).collect()
+    let trouble =
+        |(oldest, names)| Trouble { what: what(oldest, names, now_ms), next: advice(oldest, has_majority) };
+    stuck.into_values().map(trouble).collect()
 }
 
-/// `missing` names the members that this node's recovery waits for.
-fn trouble(oldest: &LockFacts, names: u64, missing: &[String]) -> Trouble {
+fn what(oldest: &LockFacts, names: u64, now_ms: u64) -> String {
     let node = &oldest.node;
-    let id = oldest.node_id.get(..8).unwrap_or_default();
     let example = format!("{} of {}", clip(&oldest.name, SHOWN_CHARS), oldest.module);
-    let locked = match names {
-        1 => format!("the name {example} stays locked"),
-        _ => format!("{} names stay locked, such as {example}", count(names)),
+    let held = match names {
+        1 => format!("the lock {example}"),
+        _ => format!("{} locks, such as {example}", count(names)),
     };
-    let (what, next) = match oldest.state {
-        LockState::HolderDown => (
-            format!("{node} is down or cut off, so {locked}"),
-            format!(
-                "start {node}; if it is lost, run `numax retire {id}`; as a last resort, see `numax locks release`"
-            ),
-        ),
-        LockState::Recovering => (
-            format!("{node} was retired or restored, and until every member has responded, {locked}"),
-            match missing {
-                [] => "start or retire the members that are down; `numax peers` lists them".to_owned(),
-                _ => format!("start or retire {}", missing.join(", ")),
-            },
-        ),
-        LockState::Held | LockState::Attempt => (
-            format!("{node} is running, but after {} {locked}", ago(oldest.since_ms)),
-            format!(
-                "run `numax status` on {node}, which may be waiting for a member after a restore; \
-                 otherwise compare the nodes' clocks"
-            ),
-        ),
-    };
-    Trouble { what, next }
+    let age = span(now_ms.saturating_sub(oldest.since_ms));
+    match oldest.state {
+        LockState::Held | LockState::Attempt => format!("after {age}, {node} still holds {held}"),
+        LockState::HolderDown => format!("{node} is down or cut off, and still holds {held}"),
+        LockState::Recovering => format!("the takeover has not ended, so {node} still holds {held}"),
+        LockState::Abandoned => format!("an older numax on {node} has left behind {held}"),
+    }
+}
+
+fn advice(hold: &LockFacts, has_majority: Option<bool>) -> String {
+    let node = &hold.node;
+    match hold.state {
+        _ if has_majority == Some(false) => "start or reconnect a majority of the voters".to_owned(),
+        LockState::Abandoned => "see `numax locks release`; no node can take such a hold over".to_owned(),
+        LockState::HolderDown | LockState::Recovering => {
+            "run `numax status` on the voters, and check their disks and links".to_owned()
+        }
+        _ if !hold.can_be_taken_over => format!("run `numax status` on {node}"),
+        _ => "end a long turn with `numax locks release`, or compare the nodes' clocks".to_owned(),
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_hold_that_outlasts_a_turn_is_reported_although_its_node_is_running() {
-        let holds = [LockFacts {
+    fn reported(state: LockState, has_majority: bool, age_ms: u64) -> String {
+        let hold = LockFacts {
             module: "shop".to_owned(),
             name: "event:7".to_owned(),
             node: "b".to_owned(),
-            state: LockState::Held,
+            state,
+            can_be_taken_over: state != LockState::Abandoned,
             ..LockFacts::default()
-        }];
-        assert!(stuck_holds(&holds, &[], 10_000).is_empty());
-        let [Trouble { what, next }] = &stuck_holds(&holds, &[], 16_000)[..] else { panic!("one problem") };
-        assert!(what.starts_with("b is running") && what.contains("event:7 of shop stays locked"), "{what}");
-        assert!(next.contains("`numax status` on b"), "{next}");
+        };
+        let troubles = troubles(&[hold], Some(has_majority), age_ms);
+        Vec::from_iter(troubles.iter().map(|Trouble { what, next }| format!("{what}: {next}"))).concat()
+    }
+
+    #[test]
+    fn a_hold_is_a_problem_only_if_no_takeover_frees_it_in_time() {
+        for state in [LockState::Held, LockState::HolderDown, LockState::Recovering] {
+            assert_eq!(reported(state, true, 10_000), "");
+            assert!(reported(state, true, 20_000).contains("still holds the lock event:7 of shop"));
+            assert!(reported(state, false, 20_000).ends_with("a majority of the voters"));
+        }
+        assert_eq!(reported(LockState::Attempt, true, 20_000), "");
+        assert!(reported(LockState::Abandoned, true, 0).contains("`numax locks release`"));
     }
 }

@@ -16,7 +16,8 @@ pub(super) async fn list_locks(node: Node, format: Format) -> ApiResult {
 
 /// Release a lock without its holder
 ///
-/// Writes that the holder committed and never confirmed can still arrive, and can then break the rule that the lock protects.
+/// The node takes over all locks of the holder, whose running turns fail. A hold that cannot be taken over is only removed.
+/// Its holder's unconfirmed writes can then still arrive, and break the rule that the lock protects.
 /// The release needs a majority of the voters. A name that is not locked gets 404.
 #[utoipa::path(delete, path = "/api/v1/locks/{module}/{name}", tag = "locks",
     params(("module" = String, Path), ("name" = String, Path), LockQuery),

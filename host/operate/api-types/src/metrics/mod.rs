@@ -142,6 +142,8 @@ fn replication(page: &mut Page, cluster: &ClusterMeters) {
     page.gauge("numax_locks_held", "Holds on cluster locks, by any node.").value(cluster.lock_holds);
     page.gauge("numax_lock_oldest_hold_seconds", "Age of the oldest hold on a cluster lock; 0 without any.")
         .value(cluster.oldest_lock_hold.as_secs_f64());
+    page.counter("numax_lock_takeovers_total", "Takeovers of cluster locks that this node has run.")
+        .value(cluster.lock_takeovers);
     page.counter("numax_pushes_dropped_total", "Batches that did not fit a queue and are fetched later.")
         .value(cluster.pushes_dropped);
     page.counter("numax_messages_dropped_total", "Published messages that did not fit a link's queue.")

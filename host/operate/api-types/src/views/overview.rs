@@ -48,7 +48,7 @@ pub struct Overview {
     pub ops_per_s: f64,
     /// Problems that need an operator's attention.
     pub problems: Vec<Trouble>,
-    /// The node's copies, last snapshot and certificate expiry, in words.
+    /// The node's copies, last snapshot, certificate expiry and last takeover of locks, in words.
     #[serde(default)]
     pub safeguards: Vec<String>,
 }

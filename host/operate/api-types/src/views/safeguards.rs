@@ -24,11 +24,12 @@ impl NodeFacts {
         self.certificate_end_ms.map(|end| expiry(end, now_ms()))
     }
 
-    /// The same three facts, each with its subject.
+    /// The same three facts, each with its subject, and the last takeover of locks.
     pub(super) fn safeguards(&self) -> Vec<String> {
         let mut all =
             vec![format!("copies: {}", self.copies()), format!("last snapshot: {}", self.last_snapshot())];
         all.extend(self.certificate_expiry().map(|expiry| format!("certificate {expiry}")));
+        all.extend(self.last_takeover.iter().map(|takeover| format!("took over {takeover}")));
         all
     }
 }

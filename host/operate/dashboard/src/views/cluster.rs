@@ -65,6 +65,7 @@ fn this_node(node: &NodeFacts, is_admin: bool) -> Markup {
         ("Durability", Some(node.durability.clone())),
         ("Copies", Some(node.copies())),
         ("Voters", Some(node.voting())),
+        ("Took over", node.last_takeover.as_ref().map(ToString::to_string)),
         ("Last snapshot", Some(node.last_snapshot())),
         ("Certificate", node.certificate_expiry()),
         ("Free disk", node.disk_free.map(size)),
