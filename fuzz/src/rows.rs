@@ -55,7 +55,7 @@ pub(crate) fn other_seeds() -> Vec<Bytes> {
     vec![
         format!("f\x01{}\0\0\0\0\0\0\0\x09\0\0\0\x04{}text/plain", "U".repeat(16), "H".repeat(32)).into(),
         format!("c\x09\x05{}\x03ada", "N".repeat(32)).into(),
-        format!("l1/{}/ff/10/3", "07".repeat(32)).into(),
+        format!("l2/{}/ff/10", "07".repeat(32)).into(),
         "e\x01vDEADLINEvalue".into(),
         "e\x11cEND.....LENGTH..COUNT...".into(),
     ]
