@@ -1,23 +1,32 @@
-//! Cluster locks on real nodes, through the call that the runtime makes.
+//! Cluster locks on real nodes, through the calls that the runtime makes.
 
 use std::time::{Duration, Instant};
 
 use numax_api_types::{RetireOutcome, RetireRequest, RuntimeControl};
-use numax_claims::LINEAGE_FILE;
+use numax_blobs::{CHUNK_SIZE, Sweep, Upload};
 use numax_crdt::{Dot, Key, Kind, Range};
+use numax_fixture::key;
 use numax_harness::nonblocking::{retry, until};
+use numax_jobs::{JobId, NewJob, QueueName};
 use numax_net::ca::Authority;
 use numax_node::{HolderState, Modules, Node};
-use numax_replica::Draft;
-use numax_runtime::{Backend, ClusterHold};
+use numax_replica::{Draft, Place, Replica};
+use numax_runtime::{Backend, ClusterHold, LockRefusal, LockRequest, Unconfirmed};
 use numax_snapshots::{AwsVariables, Location, Repository, RestoreOptions};
 use tokio::task::JoinSet;
 
-use super::claims::{PATIENCE, alone, start, stop, three};
+use super::claims::{PATIENCE, alone, draft, start, stop, three};
 use super::world::{Running, World};
 
+const RECEIPT: &str = "__nx/once/shop/order";
+
 async fn try_lock(node: &Node, name: &str, limit: Duration) -> Result<Option<Box<dyn ClusterHold>>, String> {
-    node.lock(numax_locks::key_of("shop", name).unwrap(), Instant::now() + limit).await
+    let key = numax_locks::key_of("shop", name).unwrap();
+    let request = LockRequest { key, deadline: Instant::now() + limit, awaits_takeover: true };
+    node.lock(request).await.map_err(|refusal| match refusal {
+        LockRefusal::Unavailable(why) => why,
+        LockRefusal::HolderDown => panic!("the request did not wait for the takeover"),
+    })
 }
 
 /// Retries until the lock is granted, since a loaded machine can miss the timeout.
@@ -36,46 +45,88 @@ async fn is_refused(node: &Node, name: &str, reason: &str) {
     retry(PATIENCE, attempt).await.unwrap();
 }
 
-/// Commits a read-modify-write as a locked turn does, and returns the new number.
-async fn increment(node: &Node, name: &str) -> (u64, Option<Dot>) {
-    let replica = node.open().await.unwrap();
-    let key = Key::new(name.to_owned()).unwrap();
+fn locked_draft(replica: &Replica, share: &dyn ClusterHold) -> Draft {
     let mut draft = Draft::new(replica.reader(), 0);
     draft.load_inline(true);
-    let next = draft
-        .register_get(&key)
-        .unwrap()
-        .map_or(0, |bytes| u64::from_be_bytes(bytes[..].try_into().unwrap()))
-        + 1;
-    draft.register_set(&key, next.to_be_bytes().to_vec().into()).unwrap();
-    let mut batch = draft.take();
-    batch.sync_first();
-    (next, replica.commit(batch).await.unwrap().dot)
+    draft.set_session(Some(share.session()));
+    draft
+}
+
+/// Takes a lock, and proposes a read-modify-write under it. Returns the share, the new number and the proposal.
+async fn increment(node: &Node, name: &str) -> (Box<dyn ClusterHold>, u64, Option<Dot>) {
+    let share = lock(node, name).await;
+    let replica = node.open().await.unwrap();
+    let mut draft = locked_draft(&replica, &*share);
+    let before = draft.register_get(&key(name)).unwrap();
+    let next = before.map_or(0, |bytes| u64::from_be_bytes(bytes[..].try_into().unwrap())) + 1;
+    draft.register_set(&key(name), next.to_be_bytes().to_vec().into()).unwrap();
+    let proposed = replica.commit(draft.take()).await.unwrap().proposed;
+    (share, next, proposed)
 }
 
 /// Runs a whole turn, and returns its number.
 async fn turn(node: &Node, name: &str) -> u64 {
-    let share = lock(node, name).await;
-    let (number, batch) = increment(node, name).await;
-    share.finish(batch).await.unwrap();
+    let (share, number, proposed) = increment(node, name).await;
+    share.finish(proposed).await.unwrap();
     number
 }
 
+/// Proposes a turn with a counter, a list, a document, a file, a job, a receipt and a node-local value.
+async fn propose_each_kind(node: &Running, share: &dyn ClusterHold) -> Option<Dot> {
+    let replica = &node.replica;
+    let mut upload = Upload::begin(replica, key("file"), "").unwrap();
+    upload.write(&vec![7; CHUNK_SIZE]).await.unwrap();
+    let mut sweep = Sweep::new(replica.clone());
+    let mut draft = locked_draft(replica, share);
+    upload.publish(&mut draft, &mut sweep).unwrap();
+    draft.counter_increment(&key("counter"), 1).unwrap();
+    draft.list_insert(&key("list"), &Place::Last, "x".into()).unwrap();
+    draft.text_insert(&key("document"), 0, "x").unwrap();
+    draft.kv_set(b"local", "x".into()).unwrap();
+    let now_ms = replica.now_ms();
+    draft.as_system(|draft| numax_expiry::set(draft, &key(RECEIPT), "".into(), 3_600_000, now_ms)).unwrap();
+    let job = NewJob {
+        name: QueueName::new("shop", "mail").job(JobId::generate(now_ms, 1)),
+        key: None,
+        payload: "x".into(),
+        delay_ms: 0,
+        home: replica.node(),
+        token: 1,
+        trace: None,
+    };
+    assert!(numax_jobs::enqueue(&mut draft, &job, now_ms).unwrap());
+    let mut batch = draft.take();
+    let (guard, _) = sweep.start();
+    batch.on_published(move || drop(guard));
+    replica.commit(batch).await.unwrap().proposed
+}
+
+/// How often a node has each replicated write of [`propose_each_kind`].
+fn each_kind(node: &Running) -> [u64; 6] {
+    let mut draft = draft(node);
+    let receipt = draft.as_system(|draft| numax_expiry::get(draft, &key(RECEIPT), node.replica.now_ms()));
+    [
+        draft.counter_value(&key("counter")).unwrap(),
+        draft.list_size(&key("list")).unwrap(),
+        draft.text_size(&key("document")).unwrap().into(),
+        numax_blobs::stat(&draft, &key("file")).unwrap().is_some().into(),
+        numax_jobs::has_rows(&mut draft).unwrap().into(),
+        receipt.unwrap().is_some().into(),
+    ]
+}
+
+/// Waits until no name is locked and no proposal is stored.
 async fn are_free(nodes: &[&Running]) {
     for node in nodes {
         let check =
             async || node.node.locks().await.unwrap().first().map_or(Ok(()), |held| Err(format!("{held:?}")));
         retry(PATIENCE, check).await.unwrap();
+        until("the proposals are gone", || draft(node).proposing_sessions().unwrap().is_empty()).await;
     }
 }
 
-/// Stops a node in the middle of a turn that has committed. Its rows then are as after a kill.
-async fn stop_while_holding(node: Running, name: &str) -> u64 {
-    let share = lock(&node.node, name).await;
-    let (number, _) = increment(&node.node, name).await;
-    node.stop().await;
-    drop(share);
-    number
+fn takeovers(nodes: &[&Running]) -> u64 {
+    nodes.iter().map(|node| node.node.lock_status().counters.takeovers).sum()
 }
 
 async fn retire(world: &World, through: &Running, node: numax_crdt::NodeId) -> RetireOutcome {
@@ -108,11 +159,12 @@ async fn turns_on_all_nodes_never_repeat_a_number() {
     are_free(&[&a, &b, &c, &d]).await;
     let counters = a.node.lock_status().counters;
     assert!(counters.granted == 168 && counters.holds < counters.granted, "{counters:?}");
+    assert_eq!(takeovers(&[&a, &b, &c, &d]), 0);
     stop([a, b, c, d]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_turn_that_leaves_frees_its_lock_and_a_forced_release_fails_the_holder() {
+async fn a_turn_that_leaves_frees_its_lock_and_an_operators_release_voids_the_holders_turn() {
     let world = World::new();
     let [a, b, c] = three(&world).await;
     let share = lock(&a.node, "seat").await;
@@ -122,134 +174,77 @@ async fn a_turn_that_leaves_frees_its_lock_and_a_forced_release_fails_the_holder
     assert!(tokio::time::timeout(Duration::from_millis(50), waiting).await.is_err());
     drop(share);
     are_free(&[&a, &b, &c]).await;
-    assert!(world.path("a").join(LINEAGE_FILE).exists());
 
     let share = lock(&a.node, "seat").await;
-    let [held] = &a.node.locks().await.unwrap()[..] else { panic!("one lock is held") };
+    is_refused(&b.node, "seat", "node a still holds the lock").await;
+    let [held] = &b.node.locks().await.unwrap()[..] else { panic!("one lock is held") };
     assert_eq!(
         (&*held.module, &*held.name, &*held.node_name, held.state),
         ("shop", "seat", "a", HolderState::Running)
     );
-    assert_eq!(share.check().await, Ok(()));
-    assert_eq!([a.node.release_lock(held).await, a.node.release_lock(held).await], [Ok(true), Ok(false)]);
-    assert!(share.check().await.unwrap_err().contains("released the lock"));
-    let next = lock(&b.node, "seat").await;
-    assert!(share.check().await.is_err() && next.check().await.is_ok());
-    drop(next);
-    assert_eq!(turn(&b.node, "seat").await, 1);
+    retry(PATIENCE, || b.node.release_lock(held)).await.unwrap();
+    let proposed = propose_each_kind(&a, &*share).await;
+    assert!(matches!(share.finish(proposed).await, Err(Unconfirmed::Void(_))));
+    assert_eq!([turn(&b.node, "seat").await, turn(&a.node, "seat").await], [1, 2]);
     are_free(&[&a, &b, &c]).await;
-    assert!(share.finish(None).await.unwrap_err().contains("released by an operator"));
+    assert_eq!([&a, &b, &c].map(each_kind), [[0; 6]; 3]);
     stop([a, b, c]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lock_stays_with_a_holder_that_is_down_until_it_restarts() {
-    super::logs::start();
+async fn a_takeover_publishes_the_turn_that_a_majority_has_from_a_holder_that_is_down() {
     let world = World::new();
     let [a, b, c] = three(&world).await;
-    assert_eq!(stop_while_holding(c, "seat-of-the-restart").await, 1);
-    is_refused(&a.node, "seat-of-the-restart", "node c holds the lock and is unreachable").await;
-    assert_eq!(turn(&a.node, "other").await, 1);
-    let is_logged =
-        || super::logs::of("seat-of-the-restart").iter().any(|line| line.contains("node c holds locks"));
-    until("the log names the holder", is_logged).await;
-    // The same lineage needs no answer from the member that is down now.
-    b.stop().await;
-    let c = start(&world, "c", "c", "a,b,c", &[&a]).await;
-    assert_eq!(turn(&a.node, "seat-of-the-restart").await, 2);
-    stop([a, c]).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_retired_holders_lock_is_freed_when_all_members_but_finished_commands_have_responded() {
-    let world = World::new();
-    let [a, b, c] = three(&world).await;
-    let d = start(&world, "d", "d", "a,b,c", &[&a, &b]).await;
-    numax_net::ca::issue(&world.path("ca"), &world.path("command"), &Default::default(), None).unwrap();
-    let command = alone(&world, "command", &[("--peer", &a.address()), ("--voter", "a,b,c")]).await.unwrap();
-    assert_eq!(turn(&command, "seat").await, 1);
-    command.shutdown().await;
-    let lost = c.replica.node();
-    d.stop().await;
-    assert_eq!(stop_while_holding(c, "seat").await, 2);
-    assert_eq!(retire(&world, &a, lost).await, RetireOutcome::Lost);
-    until("the recovery waits for d", || a.node.lock_status().recovery_waits_for == ["d"]).await;
-    is_refused(&b.node, "seat", "before it was retired or restored").await;
-    let d = start(&world, "d", "d", "a,b,c", &[&a, &b]).await;
-    assert_eq!(turn(&b.node, "seat").await, 3);
-    stop([a, b, d]).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_restored_holder_frees_its_lock_only_with_the_write_that_it_lost() {
-    let world = World::new();
-    let [a, b, c] = three(&world).await;
-    let d = start(&world, "d", "d", "a,b,c", &[&a, &b, &c]).await;
-    let share = lock(&d.node, "seat").await;
-    d.node.snapshot().await.unwrap();
-    assert_eq!(increment(&d.node, "seat").await.0, 1);
-    let node = d.replica.node();
-    let datastore = world.path("d");
-    d.stop().await;
-    drop(share);
-    c.stop().await;
-    let restore = move || {
-        let folder = datastore.join("snapshots");
-        let repository =
-            Repository::open(&Location::Folder(folder.clone()), &AwsVariables::default(), &folder).unwrap();
-        let options = RestoreOptions { node, engine: None, cluster: None, other_cluster: false };
-        repository.find("latest").unwrap().restore(&datastore, &options, &numax_snapshots::quiet).unwrap();
-        assert!(!datastore.join(LINEAGE_FILE).exists());
-    };
-    tokio::task::spawn_blocking(restore).await.unwrap();
-    let d = start(&world, "d", "d", "a,b,c", &[&a, &b]).await;
-    until("the recovery waits for c", || d.node.lock_status().recovery_waits_for == ["c"]).await;
-    is_refused(&d.node, "seat", "before it was retired or restored").await;
-    let c = start(&world, "c", "c", "a,b,c", &[&a, &b]).await;
-    assert_eq!(turn(&d.node, "seat").await, 2);
-    stop([a, b, c, d]).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_releases_before_it_stops_or_retires() {
-    let world = World::new();
-    let [a, b, c] = three(&world).await;
-    let d = start(&world, "d", "d", "a,b,c", &[&a, &b]).await;
-    let share = lock(&d.node, "seat").await;
-    let (_, batch) = increment(&d.node, "seat").await;
-    let ending = async {
-        is_refused(&d.node, "seat", "being retired").await;
-        drop(share.finish(batch));
-    };
-    assert_eq!(tokio::join!(retire(&world, &d, d.replica.node()), ending).0, RetireOutcome::HandedOver);
-    assert_eq!(turn(&a.node, "seat").await, 2);
-
+    assert_eq!(turn(&c.node, "seat").await, 1);
     let share = lock(&c.node, "seat").await;
-    let (_, batch) = increment(&c.node, "seat").await;
-    let ending = async {
-        is_refused(&c.node, "seat", "shutting down").await;
-        drop(share.finish(batch));
-    };
-    tokio::join!(c.node.shutdown(), ending);
-    assert_eq!(turn(&b.node, "seat").await, 4);
-    assert_eq!([&a, &b].map(|node| node.node.lock_status().counters.recovered), [0, 0]);
-    stop([a, b, d]).await;
+    let proposed = propose_each_kind(&c, &*share).await.unwrap();
+    for node in [&a, &b, &c] {
+        until("it has the proposal", || draft(node).last_proposal(proposed.origin).unwrap() == proposed.seq)
+            .await;
+        assert_eq!(each_kind(node), [0; 6]);
+    }
+    // The turn does not end, so the rows are as after a kill.
+    c.stop().await;
+    drop(share);
+    assert_eq!(turn(&a.node, "seat").await, 2);
+    assert_eq!(each_kind(&a), [1; 6]);
+    until("the takeover is counted", || takeovers(&[&a, &b]) > 0).await;
+
+    let c = start(&world, "c", "c", "a,b,c", &[&a]).await;
+    assert_eq!(turn(&c.node, "seat").await, 3);
+    are_free(&[&a, &b, &c]).await;
+    assert_eq!([&a, &b, &c].map(each_kind), [[1; 6]; 3]);
+    assert!(draft(&c).kv_exists(b"local").unwrap());
+    stop([a, b, c]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_minority_side_confirms_nothing_and_then_refuses_without_waiting() {
+async fn the_unconfirmed_turn_of_a_holder_that_was_cut_off_is_void_and_its_unlocked_writes_stay() {
     let world = World::new();
     let [a, b, c] = three(&world).await;
     let share = lock(&a.node, "seat").await;
     stop([b, c]).await;
-    let (_, batch) = increment(&a.node, "seat").await;
-    let why = share.finish(batch).await.unwrap_err();
+    let proposed = propose_each_kind(&a, &*share).await;
+    a.increment("unlocked", 1).await;
+    let Err(Unconfirmed::Unknown(why)) = share.finish(proposed).await else { panic!("it was decided") };
     assert!(why.contains("a lock needs 2 of the voters (a, b, c), but b is unreachable"), "{why}");
+    assert_eq!(each_kind(&a), [0; 6]);
     let refused = tokio::time::timeout(PATIENCE, try_lock(&a.node, "other", 10 * PATIENCE)).await;
     assert!(refused.unwrap().is_err_and(|why| why.contains("a lock needs 2 of the voters")));
-    let b = start(&world, "b", "b", "a,b,c", &[&a]).await;
-    assert_eq!(turn(&b.node, "seat").await, 2);
-    stop([a, b]).await;
+    a.stop().await;
+
+    let b = start(&world, "b", "b", "a,b,c", &[]).await;
+    let c = start(&world, "c", "c", "a,b,c", &[&b]).await;
+    assert_eq!(turn(&b.node, "seat").await, 1);
+    let a = start(&world, "a", "a", "a,b,c", &[&b, &c]).await;
+    assert_eq!(turn(&a.node, "seat").await, 2);
+    for node in [&a, &b, &c] {
+        node.reaches("unlocked", 1).await;
+        are_free(&[node]).await;
+        assert_eq!(each_kind(node), [0; 6]);
+    }
+    assert!(!draft(&a).kv_exists(b"local").unwrap());
+    stop([a, b, c]).await;
 
     let detached = alone(&world, "c", &[]).await.unwrap();
     is_refused(&detached, "seat", "has been in a cluster").await;
@@ -258,12 +253,67 @@ async fn the_minority_side_confirms_nothing_and_then_refuses_without_waiting() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_holder_that_is_restored_to_the_middle_of_a_turn_gets_that_turn_back() {
+    let world = World::new();
+    let [a, b, c] = three(&world).await;
+    let d = start(&world, "d", "d", "a,b,c", &[&a, &b, &c]).await;
+    let (share, _, proposed) = increment(&d.node, "seat").await;
+    d.node.snapshot().await.unwrap();
+    share.finish(proposed).await.unwrap();
+    assert_eq!(turn(&d.node, "seat").await, 2);
+    let node = d.replica.node();
+    let datastore = world.path("d");
+    stop([c, d]).await;
+    let restore = move || {
+        let folder = datastore.join("snapshots");
+        let repository =
+            Repository::open(&Location::Folder(folder.clone()), &AwsVariables::default(), &folder).unwrap();
+        let options = RestoreOptions { node, engine: None, cluster: None, other_cluster: false };
+        repository.find("latest").unwrap().restore(&datastore, &options, &numax_snapshots::quiet).unwrap();
+    };
+    tokio::task::spawn_blocking(restore).await.unwrap();
+    let d = start(&world, "d", "d", "a,b,c", &[&a, &b]).await;
+    assert_eq!([turn(&d.node, "seat").await, turn(&a.node, "seat").await], [3, 4]);
+    stop([a, b, d]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_releases_before_it_retires_or_stops_and_its_next_process_continues_the_session() {
+    let world = World::new();
+    let [a, b, c] = three(&world).await;
+    let d = start(&world, "d", "d", "a,b,c", &[&a, &b]).await;
+    let (share, _, proposed) = increment(&d.node, "seat").await;
+    let ending = async {
+        is_refused(&d.node, "seat", "being retired").await;
+        drop(share.finish(proposed));
+    };
+    assert_eq!(tokio::join!(retire(&world, &d, d.replica.node()), ending).0, RetireOutcome::HandedOver);
+    assert_eq!(turn(&a.node, "seat").await, 2);
+
+    let (share, _, proposed) = increment(&c.node, "seat").await;
+    let session = share.session();
+    let ending = async {
+        is_refused(&c.node, "seat", "shutting down").await;
+        drop(share.finish(proposed));
+    };
+    tokio::join!(c.node.shutdown(), ending);
+    assert_eq!(turn(&b.node, "seat").await, 4);
+
+    let c = start(&world, "c", "c", "a,b,c", &[&a, &b]).await;
+    let (share, number, proposed) = increment(&c.node, "seat").await;
+    assert_eq!((number, proposed), (5, Some(Dot { origin: session, seq: 2 })));
+    share.finish(proposed).await.unwrap();
+    assert_eq!(takeovers(&[&a, &b, &c]), 0);
+    stop([a, b, c, d]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_node_alone_needs_no_vote_and_a_cluster_needs_voters() {
     let world = World::new();
     for (folder, flags) in [("alone", &[][..]), ("sole", &[("--node-name", "a"), ("--voter", "a")])] {
         let node = alone(&world, folder, flags).await.unwrap();
         assert!(try_lock(&node, "seat", PATIENCE).await.unwrap().is_none());
-        assert!(node.locks().await.unwrap().is_empty() && !world.path(folder).join(LINEAGE_FILE).exists());
+        assert!(node.locks().await.unwrap().is_empty());
         node.shutdown().await;
     }
     let member = world.node("member", &[]).await;

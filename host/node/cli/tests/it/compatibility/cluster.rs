@@ -46,11 +46,21 @@ fn retire(site: &Site, lost: &str, data: &str) {
     until("the node is retired", || site.numax(&format!("retire {lost} --data {data}")).code == Some(0));
 }
 
+/// No node takes over the hold of this release. An operator can release it once the node votes.
+fn release(site: &Site, data: &str) {
+    let line = format!("locks release seats --data {data}");
+    site.numax(&line).expect(1, &["older version", "nothing was released"]);
+    until("the name is released", || {
+        site.numax(&format!("{line} --yes")).err.contains("warning: Writes that b")
+    });
+}
+
 #[track_caller]
 fn assert_held_by_b(site: &Site, data: &str) {
     let holds = json(site, &format!("locks --data {data}"));
     let [hold] = &holds.as_array().unwrap()[..] else { panic!("{holds}") };
     assert_eq!(["module", "kind", "name", "node"].map(|field| &hold[field]), ["shop", "lock", "seats", "b"]);
+    assert_eq!(hold["can_be_taken_over"], false);
 }
 
 #[track_caller]
@@ -79,16 +89,17 @@ fn finish_jobs(site: &Site, node: &Node, data: &str) {
 }
 
 #[test]
-fn a_killed_cluster_keeps_its_receipts_frees_its_lock_and_runs_its_jobs() {
+fn a_killed_cluster_keeps_its_receipts_and_its_lock_and_runs_its_jobs() {
     for site in sites() {
         let a = start(&site, "a", "--node-name a --voter a");
         assert_receipts_stop_repeats(&a);
-        a.page("/sell/seats").expect(503, "node b holds the lock");
+        a.page("/sell/seats").expect(503, "node b took the lock with an older release");
         assert_held_by_b(&site, "a");
+        let problem = "an older numax on b has left behind the lock seats of shop";
+        until("the status reports the hold", || site.numax("status --data a").out.contains(problem));
 
         let b = start(&site, "b", &format!("--node-name b --voter a --peer {}", a.listener("cluster")));
-        // An unpacked datastore counts as a copy, so b frees its lock only when every member has responded or is retired.
-        retire(&site, "c", "a");
+        release(&site, "a");
         assert_eq!(with_lock(&a, "/sell/seats"), "3");
         assert_eq!(with_lock(&b, "/sell/seats"), "4");
         finish_jobs(&site, &a, "a");
@@ -119,6 +130,7 @@ fn recover_with(commands: &[&str]) {
         for lost in members.iter().map(|member| member["id"].as_str().unwrap()).chain(["c"]) {
             retire(&site, lost, "new");
         }
+        release(&site, "new");
         assert_eq!(with_lock(&node, "/sell/seats"), "3");
         assert_receipts_stop_repeats(&node);
         site.numax("jobs resume --data new").expect(0, &[]);
