@@ -5,6 +5,7 @@ mod cluster;
 mod data;
 mod interface;
 mod jobs;
+mod locks;
 mod migration;
 mod prerelease;
 mod removed;
