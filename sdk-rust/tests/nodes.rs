@@ -118,3 +118,15 @@ fn a_pn_counter_adds_negative_amounts() -> Result {
     assert_eq!(stock.get()?, -8);
     Ok(())
 }
+
+#[test]
+fn threads_share_a_node() -> Result {
+    let [a, _b] = pair();
+    std::thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(|| (0..10).for_each(|_| a.turn(|| publish("relay", "")).unwrap()));
+        }
+    });
+    assert_eq!(a.turn(|| Counter("relayed").get())?, 80);
+    Ok(())
+}

@@ -64,7 +64,7 @@ impl Node {
     /// Runs every job that is due, also those that the handlers enqueue, and returns the number of attempts.
     ///
     /// Jobs never run by themselves. A handler's error is logged and does not fail the test, so check [`jobs`](Self::jobs).
-    /// Without `test::policy`, every name is a queue with the default settings, and there are no schedules.
+    /// Without a policy, every name is a queue with the default settings, and there are no schedules.
     ///
     /// # Panics
     /// When a handler panics, and when jobs stay due for ever.

@@ -1,4 +1,4 @@
-//! Unit tests. Every test has an empty node, which grants everything until the test passes a policy.
+//! Unit tests. Every test has an empty node, with the policy of its project. Without a policy, it grants everything.
 //!
 //! The module's code runs in the test's process, and its calls run in the program `numax`. Put that on the `PATH`, or set the
 //! variable `NUMAX` to its path.
@@ -71,15 +71,15 @@ pub fn deny(family: &str) {
     Node(Session::current().node).deny(family);
 }
 
-/// Gives this test's nodes a policy, with its grants, queues and tables: `policy(include_str!("../policy.toml"))`.
+/// Gives this test's nodes a policy in place of the project's, with its grants, queues and tables.
 /// The grants bind the module's handlers, but not the test's own calls.
 ///
 /// # Panics
 /// When a node would refuse the policy.
 pub fn policy(text: &str) {
+    World::current().set_policy(text);
     // Only a node can check the policy, so the test needs one now.
     Session::current();
-    World::current().set_policy(text);
 }
 
 /// The same as [`policy`].
@@ -199,8 +199,12 @@ impl Node {
         self.run(|| Session::begin(&self.0, kind).run(f))
     }
 
-    /// Runs `f`, and then the handlers of the events that it has caused.
+    /// Runs `f`, and then the handlers of the events that it has caused. Other threads wait.
     fn run<T>(&self, f: impl FnOnce() -> T) -> T {
+        self.0.client.exclusive.run(|| self.run_and_deliver(f))
+    }
+
+    fn run_and_deliver<T>(&self, f: impl FnOnce() -> T) -> T {
         Session::commit_open_call(&self.0);
         Session::select(&self.0);
         let result = f();
@@ -209,7 +213,8 @@ impl Node {
             if next.is_null() {
                 return result;
             }
-            let node = World::current().node(decode(next["node"].take()));
+            let world = self.0.world.upgrade().expect("the thread that made this node has ended");
+            let node = world.node(decode(next["node"].take()));
             Session::of_reply(&node, &next).run(|| deliver(&node, next["event"].take()));
         }
     }

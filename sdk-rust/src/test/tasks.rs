@@ -1,6 +1,7 @@
 //! Concurrent calls. Each task has a thread, and the test host lets one of them run at a time.
 
 use crate::test_host::client::TASK;
+use crate::test_host::exclusive::join_call;
 #[cfg(feature = "http")]
 use crate::test_host::fetch::{Relay, set_server};
 use crate::test_host::node::{TestNode, World};
@@ -49,6 +50,7 @@ pub(super) fn fork<T: Send>(node: &Arc<TestNode>, count: usize, f: &(impl Fn(usi
 /// The task exits also after a panic, so that the others can finish.
 fn run_task<T>(node: &Arc<TestNode>, task: u64, f: impl FnOnce() -> T) -> T {
     TASK.set(task);
+    join_call();
     node.client.receive();
     let result = catch_unwind(AssertUnwindSafe(|| Session::begin(node, "test").run(f)));
     node.client.send(&json!({ "op": "exit" }));

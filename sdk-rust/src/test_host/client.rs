@@ -1,5 +1,6 @@
 //! The connection to one process of `numax test-host`.
 
+use super::exclusive::Exclusive;
 use crate::bindings::imports::numax::runtime::common::Error;
 use serde_json::Value;
 use std::cell::Cell;
@@ -16,6 +17,7 @@ thread_local! {
 
 /// The process ends with its standard input, so it also ends when the test's process is killed.
 pub(crate) struct Client {
+    pub exclusive: Exclusive,
     process: Child,
     state: Mutex<State>,
     replied: Condvar,
@@ -41,7 +43,7 @@ impl Client {
         let input = process.stdin.take().expect("a pipe");
         let output = BufReader::new(process.stdout.take().expect("a pipe"));
         let state = Mutex::new(State { input, output, reply: None, failure: None });
-        Self { process, state, replied: Condvar::new() }
+        Self { exclusive: Exclusive::default(), process, state, replied: Condvar::new() }
     }
 
     /// Sends a request that cannot fail with an error for the guest, and waits for its result.
@@ -54,8 +56,10 @@ impl Client {
     /// # Panics
     /// When the test has made a mistake, or the node has stopped the guest. During a panic, the result is null instead.
     pub fn try_request(&self, request: Value) -> Result<Value, Error> {
-        self.send(&request);
-        let mut reply = self.receive();
+        let mut reply = self.exclusive.run(|| {
+            self.send(&request);
+            self.receive()
+        });
         if let Some(why) = reply["failed"].as_str().or(reply["stopped"]["reason"].as_str())
             && !std::thread::panicking()
         {

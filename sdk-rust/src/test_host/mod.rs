@@ -4,6 +4,7 @@
 
 pub(crate) mod calls;
 pub(crate) mod client;
+pub(crate) mod exclusive;
 #[cfg(feature = "http")]
 pub(crate) mod fetch;
 pub(crate) mod node;

@@ -7,7 +7,8 @@ use crate::id::Ids;
 use serde_json::{Value, json};
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::SystemTime;
 
 thread_local! {
@@ -26,7 +27,7 @@ impl World {
     pub fn current() -> Arc<Self> {
         let start = || {
             let client = Arc::new(Client::start());
-            Arc::new(Self { client, nodes: Mutex::default(), policy: Mutex::new(json!({})) })
+            Arc::new(Self { client, nodes: Mutex::default(), policy: Mutex::new(project_policy()) })
         };
         WORLD.with(|world| world.get_or_init(start).clone())
     }
@@ -36,12 +37,17 @@ impl World {
         WORLD.with(|world| drop(world.set(self)));
     }
 
-    pub fn add_node(&self, handlers: &'static Handlers) -> Arc<TestNode> {
+    pub fn add_node(self: &Arc<Self>, handlers: &'static Handlers) -> Arc<TestNode> {
         self.drop_unused_nodes();
         let policy = lock(&self.policy).clone();
         let number = decode(self.client.request(json!({ "op": "node", "policy": policy }))["node"].take());
-        let node =
-            Arc::new(TestNode { client: self.client.clone(), number, handlers, state: Mutex::default() });
+        let node = Arc::new(TestNode {
+            client: self.client.clone(),
+            world: Arc::downgrade(self),
+            number,
+            handlers,
+            state: Mutex::default(),
+        });
         lock(&self.nodes).push(node.clone());
         node
     }
@@ -57,7 +63,7 @@ impl World {
 
     pub fn node(&self, number: u64) -> Arc<TestNode> {
         let nodes = lock(&self.nodes);
-        nodes.iter().find(|node| node.number == number).expect("a node of this test's thread").clone()
+        nodes.iter().find(|node| node.number == number).expect("a node of this test").clone()
     }
 
     /// Gives a policy to the present nodes, and to all later ones.
@@ -71,9 +77,19 @@ impl World {
     }
 }
 
+/// Asks for the policy of the project under test. cargo names its folder; a debugger only runs the program in its `target`.
+fn project_policy() -> Value {
+    let package = std::env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
+    let folders = [package.or_else(|| std::env::current_exe().ok()), std::env::current_dir().ok()];
+    let near: Vec<_> = folders.iter().flatten().map(|folder| folder.to_string_lossy()).collect();
+    json!({ "near": near })
+}
+
 /// A node of the test host.
 pub(crate) struct TestNode {
     pub client: Arc<Client>,
+    /// The nodes of the test that has made it. Another thread may call it.
+    pub world: Weak<World>,
     pub number: u64,
     pub handlers: &'static Handlers,
     state: Mutex<State>,

@@ -39,14 +39,27 @@ fn works(lang: &str, test: &[&str], load: &[&str]) {
         }
         numax(folder.path(), &format!("new shop --lang {lang} --template {kind}")).expect(0, &[]);
         numax(folder.path(), "build shop --quiet").expect(0, &[]);
-        let succeeds = |line: &[&str], variable: &str, value: &str| {
+        let output = |line: &[&str], variable: &str, value: &str| {
             let mut command = Command::new(line[0]);
             command.args(&line[1..]).current_dir(&shop).env(variable, value).env_remove("CARGO_TARGET_DIR");
             command.env("NUMAX", env!("CARGO_BIN_EXE_numax"));
-            let ended = command.output().unwrap();
+            command.output().unwrap()
+        };
+        let succeeds = |line: &[&str], variable: &str, value: &str| {
+            let ended = output(line, variable, value);
             assert!(ended.status.success(), "{lang} {kind}: {}", String::from_utf8_lossy(&ended.stderr));
         };
         succeeds(test, "PYTHONPATH", ".numax/sdk");
+        if kind == "http" {
+            // The project's policy binds its tests, under either of its names.
+            let policy = fs::read_to_string(shop.join("policy.toml")).unwrap();
+            fs::remove_file(shop.join("policy.toml")).unwrap();
+            fs::write(shop.join("shop.policy.toml"), policy.replace("serve = true", "serve = false"))
+                .unwrap();
+            assert!(!output(test, "PYTHONPATH", ".numax/sdk").status.success(), "{lang}");
+            fs::remove_file(shop.join("shop.policy.toml")).unwrap();
+            fs::write(shop.join("policy.toml"), policy).unwrap();
+        }
 
         let module = format!("{out}/shop.wasm");
         if kind == "command" {
