@@ -11,16 +11,20 @@ use crate::report::Figure;
 use anyhow::{Result, ensure};
 use line::Line;
 use numax_relay::Relay;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
 
 const GUEST: &str = "bulk";
-const LINE: Line = Line { megabits: 50, round_trip: Duration::from_millis(50), loss_per_mille: 0 };
+const CONTROLS: [&str; 3] = ["cubic", "tolerant", "bbr"];
+const LINE: Line = Line { kilobits: 50_000, round_trip: Duration::from_millis(50), loss_per_mille: 0 };
 const LOSSY_LINE: Line = Line { loss_per_mille: 10, ..LINE };
+const THIN_LINE: Line = Line { kilobits: 512, round_trip: Duration::from_millis(300), ..LINE };
 
 /// The bytes of one write.
 const PIECE: u64 = 250_000;
 const TRANSFER_BYTES: u64 = 10_000_000;
+const VALUE_BYTES: u64 = 900_000;
 const LOOPBACK_BYTES: u64 = 200_000_000;
 
 /// How long two flows share the line, and how long before that they settle.
@@ -32,8 +36,8 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 pub fn run(product: &Product, rounds: usize) -> Result<Vec<Figure>> {
     let runtime = runtime()?;
     let mut figures = Vec::new();
-    let [mut cubic_loopback, mut bbr_loopback] = [Vec::new(), Vec::new()];
-    for (control, loopback) in [("cubic", &mut cubic_loopback), ("bbr", &mut bbr_loopback)] {
+    let mut loopbacks = [const { Vec::new() }; 3];
+    for (control, loopback) in CONTROLS.into_iter().zip(&mut loopbacks) {
         let flags = ["--congestion-control", control];
         let [mut clean, mut lossy, mut shares] = [const { Vec::new() }; 3];
         for _ in 0..rounds {
@@ -66,15 +70,30 @@ pub fn run(product: &Product, rounds: usize) -> Result<Vec<Figure>> {
             &[50.0],
         ));
     }
-    figures.push(Figure::new(
-        "links",
-        "bbr: 200 MB on loopback",
-        "s",
-        &bbr_loopback,
-        "cubic",
-        &cubic_loopback,
-    ));
+    for (control, loopback) in CONTROLS.iter().zip(&loopbacks).skip(1) {
+        let what = format!("{control}: 200 MB on loopback");
+        figures.push(Figure::new("links", &what, "s", loopback, "cubic", &loopbacks[0]));
+    }
+    let carried = [kilobytes_for_value(product, &runtime)?];
+    let value = [VALUE_BYTES as f64 / 1e3];
+    figures.push(Figure::new("links", "a value on a line of 512 kbit/s", "kB", &carried, "its size", &value));
     Ok(figures)
+}
+
+/// What a thin line carries for one large value that does not compress, and for a small write that follows it.
+fn kilobytes_for_value(product: &Product, runtime: &Runtime) -> Result<f64> {
+    let relay = runtime.block_on(Relay::start(2))?;
+    let delivered = THIN_LINE.install(&relay);
+    let mesh = Mesh::relayed(product, GUEST, &relay, 0..2, &[])?;
+    runtime.block_on(async {
+        let (mut writer, mut reader) = connect(&mesh).await?;
+        let before = delivered.load(Relaxed);
+        writer.get(&format!("/{VALUE_BYTES}"), None).await?;
+        write_and_wait(&mut writer, &mut reader).await?;
+        // A second copy of the value could still be on its way.
+        tokio::time::sleep(SETTLE).await;
+        Ok((delivered.load(Relaxed) - before) as f64 / 1e3)
+    })
 }
 
 /// The relay needs a thread while the caller waits for a node to start.

@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 /// The first node reaches both peers through this one line.
-const SLOW_LINE: Line = Line { megabits: 4, round_trip: Duration::from_millis(80), ..LINE };
+const SLOW_LINE: Line = Line { kilobits: 4_000, round_trip: Duration::from_millis(80), ..LINE };
 
 /// The pause between two writes, and between two locks.
 const PAUSE: Duration = Duration::from_millis(100);

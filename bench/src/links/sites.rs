@@ -21,7 +21,7 @@ pub fn run(product: &Product) -> Result<Vec<Figure>> {
     let runtime = runtime()?;
     let mut figures = Vec::new();
     for (label, loss_per_mille, control) in
-        [("", 0, "cubic"), (", 1 % loss", 10, "cubic"), (", 1 % loss, bbr", 10, "bbr")]
+        [("", 0, "tolerant"), (", 1 % loss", 10, "tolerant"), (", 1 % loss, cubic", 10, "cubic")]
     {
         let sites = Sites { product, runtime: &runtime, line: Line { loss_per_mille, ..DISTANT }, control };
         for (what, runs) in sites.measure()? {
