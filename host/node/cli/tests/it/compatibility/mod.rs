@@ -7,6 +7,7 @@ mod interface;
 mod jobs;
 mod locks;
 mod migration;
+mod pieces;
 mod prerelease;
 mod removed;
 mod uploads;
