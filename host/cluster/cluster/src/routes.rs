@@ -32,8 +32,8 @@ pub(crate) struct Route {
     parent: Option<Parent>,
     /// The links that we have pruned.
     pruned: Vec<LinkId>,
-    /// The newest batch that any link has pushed.
-    newest: Option<Dot>,
+    /// The newest batch that any link has pushed, of each of the last two origins. A node that takes locks alternates between two.
+    newest: [Option<Dot>; 2],
     /// It was needed again since it was made, or since routes were last forgotten.
     used: bool,
 }
@@ -129,9 +129,11 @@ impl Route {
 
     /// A link with `peer` has pushed a batch.
     pub(crate) fn pushed(&mut self, link: LinkId, peer: NodeId, dot: Dot) -> Arrival {
-        let first = self.newest.is_none_or(|newest| newest.origin != dot.origin || newest.seq < dot.seq);
+        let first =
+            !self.newest.iter().flatten().any(|newest| newest.origin == dot.origin && newest.seq >= dot.seq);
         if first {
-            self.newest = Some(dot);
+            let other = self.newest.into_iter().flatten().find(|newest| newest.origin != dot.origin);
+            self.newest = [Some(dot), other];
         }
         // What was under way when the link was pruned must not make it the parent: the true one would be pruned too.
         if self.pruned.contains(&link) {
@@ -145,5 +147,21 @@ impl Route {
         }
         self.parent = Some(Parent { link, direct, late: false });
         if first { Arrival::First } else { Arrival::Again }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use numax_crdt::Origin;
+
+    #[test]
+    fn a_second_link_is_pruned_although_the_writer_alternates_between_two_origins() {
+        let dot = |start| Dot { origin: Origin { node: NodeId([1; 32]), start }, seq: 1 };
+        let mut route = Route::default();
+        for start in [1, 2] {
+            assert_eq!(route.pushed(LinkId(2), NodeId([2; 32]), dot(start)), Arrival::First);
+        }
+        assert_eq!(route.pushed(LinkId(3), NodeId([3; 32]), dot(1)), Arrival::Prune);
     }
 }
