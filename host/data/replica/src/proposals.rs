@@ -19,6 +19,7 @@ use numax_crdt::{Dot, Key, Origin};
 
 pub(crate) const PARTS: &str = "__nx/proposals/";
 pub(crate) const LAST: &str = "__nx/last-proposal/";
+const GUARDS: &str = "__nx/guards/";
 pub(crate) const WAITING: &str = "__nx/proposed/";
 
 /// A batch that a session has proposed.
@@ -72,6 +73,11 @@ pub(crate) fn waiting_key(batch: Dot) -> Bytes {
     format!("{WAITING}{}/{:016x}", session_name(batch.origin), batch.seq).into()
 }
 
+/// A guard is the removal of a local row that never exists. So it waits and is decided like any other node-local write.
+pub(crate) fn guard_key(name: &[u8]) -> Bytes {
+    [GUARDS.as_bytes(), name].concat().into()
+}
+
 pub(crate) fn parse_waiting(key: &[u8]) -> Option<Dot> {
     let (session, number) = std::str::from_utf8(key).ok()?.strip_prefix(WAITING)?.rsplit_once('/')?;
     Some(Dot { origin: parse_session(session)?, seq: u64::from_str_radix(number, 16).ok()? })
@@ -115,6 +121,7 @@ mod tests {
         assert_eq!(part_name(258, 1), b"\0\0\0\0\0\0\x01\x02\x01"[..]);
         let batch = Dot { origin: session, seq: 16 };
         assert_eq!(waiting_key(batch), format!("__nx/proposed/{name}/0000000000000010"));
+        assert_eq!(guard_key(b"m/1"), "__nx/guards/m/1");
         assert_eq!(parse_waiting(&waiting_key(batch)), Some(batch));
     }
 }

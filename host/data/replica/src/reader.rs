@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use numax_crdt::{NodeId, Origin, Range, VersionVector};
 
-use crate::proposals::{BrokenSession, Proposal};
+use crate::proposals::{BrokenSession, Proposal, guard_key};
 use crate::rows::{
+    layer::Layer,
     name,
     shared::Shared,
     stored::{Keys, stored},
@@ -110,6 +111,12 @@ impl Reader {
             Some(layer) if layer.is_broken => Err(BrokenSession),
             layer => Ok(layer.and_then(|layer| layer.last)),
         }
+    }
+
+    /// Whether an undecided proposal of this datastore [guards](crate::LocalBatch::guard) a name.
+    pub fn is_guarded(&self, guarded: &[u8]) -> bool {
+        let has_guard = |layer: &Layer| layer.rows.get(&name::local(&guard_key(guarded))).is_some();
+        self.shared.state().layers.values().any(has_guard)
     }
 
     /// Whether reads see a batch. What a state transfer brings counts only at its end.

@@ -126,6 +126,8 @@ impl Core {
                 Undecided { number: dot.seq, local: log::decode_local(record)?, ..Undecided::default() };
             self.sessions.entry(dot.origin).or_default().undecided.push_back(undecided);
         }
+        let layers = layers(&mut self.sessions, &mut self.now, &Decided::new());
+        self.now.shared.state_mut().layers = layers;
         Ok(())
     }
 

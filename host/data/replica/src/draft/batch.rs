@@ -9,7 +9,7 @@ use super::{Draft, WriterId};
 use crate::{
     error::{CommitError, CoreError},
     log::LocalWrite,
-    proposals::OnPublished,
+    proposals::{OnPublished, guard_key},
     texts::Holds,
 };
 
@@ -114,6 +114,17 @@ impl LocalBatch {
     /// it if they never will. It must not block.
     pub fn on_published(&mut self, published: impl FnOnce() + Send + 'static) {
         self.on_published = OnPublished::new(published);
+    }
+
+    /// For the batch of a session: [`Reader::is_guarded`](crate::Reader::is_guarded) is true for this name until the batch is decided,
+    /// also after a restart.
+    pub fn guard(&mut self, name: &[u8]) {
+        self.local.push((guard_key(name), None));
+    }
+
+    /// Whether it writes node-local values.
+    pub fn has_local_writes(&self) -> bool {
+        !self.local.is_empty()
     }
 
     /// What a draft has written, in order of kind, key and row. `updates` and `holds` are those of its texts.

@@ -127,6 +127,20 @@ fn local_writes_wait_for_the_decision_across_a_crash() {
 }
 
 #[test]
+fn a_guard_lasts_until_the_decision_across_a_crash() {
+    let mut node = Node::new(1);
+    let mut draft = in_session(&node);
+    draft.counter_increment(&key("n"), 1).unwrap();
+    let mut batch = draft.take();
+    batch.guard(b"mine");
+    node.one(Request::Commit(batch)).unwrap();
+    let mut node = node.crash(Survives::SyncedOnly).unwrap();
+    assert!(node.core.reader().is_guarded(b"mine") && !node.core.reader().is_guarded(b"other"));
+    publish(&mut node, 1);
+    assert!(!node.core.reader().is_guarded(b"mine"));
+}
+
+#[test]
 fn a_proposal_keeps_its_documents_and_its_session_waits_to_read_them() {
     let mut node = Node::new(1);
     try_propose(&mut node, |draft| draft.text_insert(&key("t"), 0, "ab").unwrap()).unwrap();

@@ -177,7 +177,7 @@ impl Session {
         Ok(())
     }
 
-    fn has_share(&self, lock: Exclusive) -> bool {
+    pub(super) fn has_share(&self, lock: Exclusive) -> bool {
         self.cluster_locks.as_ref().is_some_and(|locks| locks.shares.contains_key(&lock))
     }
 

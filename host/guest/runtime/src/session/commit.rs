@@ -144,7 +144,7 @@ impl Session {
         span: &mut Span,
         charged: usize,
         (held, kept): (impl Send + 'static, impl Send + 'static),
-        ending: Option<Ending>,
+        mut ending: Option<Ending>,
     ) -> Result<(), RunError> {
         let Some(open) = &mut self.open else { return Ok(()) };
         let stored = open.draft.stored();
@@ -173,6 +173,9 @@ impl Session {
         let room = self.room_to_commit(measures).await;
         let room = room.map_err(|error| self.stopped(&error.to_string()))?;
         self.keep_outbox_memory();
+        if let Some(ending) = &mut ending {
+            std::mem::take(&mut ending.guards).add_to(&mut batch);
+        }
         let Some(open) = &mut self.open else { return Ok(()) };
         let increments = open.increments.submit();
         let mut visible = Some(move || {

@@ -3,6 +3,7 @@
 
 use super::Session;
 use super::cluster_locks::ClusterLocks;
+use super::guards::Guards;
 use crate::backend::{Confirmation, Unconfirmed};
 use crate::error::RunError;
 use numax_crdt::{Dot, Origin};
@@ -12,6 +13,7 @@ use tokio::sync::oneshot;
 /// The cluster locks of a turn whose batch is on its way to the committer. Dropping this gives them up.
 pub(super) struct Ending {
     locks: Box<ClusterLocks>,
+    pub(super) guards: Guards,
     finished: oneshot::Sender<(Option<Dot>, Vec<Confirmation>)>,
 }
 
@@ -49,9 +51,10 @@ impl Session {
 
     /// Hands the turn's cluster locks over to its commit.
     pub(super) fn end_cluster_locks(&mut self) -> Option<(Ending, Finished)> {
+        let guards = self.guards();
         let locks = self.cluster_locks.take()?;
         let (sender, finished) = oneshot::channel();
-        Some((Ending { locks, finished: sender }, finished))
+        Some((Ending { locks, guards, finished: sender }, finished))
     }
 
     /// Waits until a committed turn is confirmed, if it had cluster locks.

@@ -48,7 +48,7 @@ pub(super) struct Waiter<'a> {
 }
 
 impl Waiter<'_> {
-    async fn wait<T>(self, wait: impl Future<Output = T>) -> Result<T, SessionError> {
+    pub(super) async fn wait<T>(self, wait: impl Future<Output = T>) -> Result<T, SessionError> {
         let timeout = Timeout { at: Instant::now() + LOCK_TIMEOUT, stated: LOCK_TIMEOUT, gives_way: false };
         self.wait_until(timeout, wait).await
     }
@@ -105,6 +105,11 @@ impl Session {
                 return Err(SessionError::Invalid(format!("more than {MAX_LOCKS} locks in one turn")));
             }
             self.take(lock, &name).await?;
+            if let Err(error) = self.wait_for_guard(lock, &name).await {
+                self.locks.remove(&lock);
+                self.update_holds_lock();
+                return Err(error);
+            }
         }
         self.enter_locked_section();
         Ok(())

@@ -11,6 +11,7 @@ pub(crate) mod claims;
 mod cluster_locks;
 mod commit;
 mod confirmation;
+mod guards;
 mod holding;
 mod jobs;
 pub(crate) mod live;

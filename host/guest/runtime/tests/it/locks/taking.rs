@@ -53,6 +53,23 @@ async fn lock_here_waits_for_the_same_name_of_the_same_module() {
 }
 
 #[tokio::test]
+async fn lock_here_waits_for_an_undecided_turn_of_an_earlier_process() {
+    let (node, cluster) = Node::clustered();
+    // Two servers share no local locks, like two processes on one datastore.
+    let earlier = server(&node, "locks-guarded").await;
+    let later = server(&node, "locks-guarded").await;
+    cluster.set(|state| state.delays_confirmations = true);
+    let writer = start(&earlier, "/200?here=h;lock=a;incr=n");
+    cluster.seen("finish+batch a", 1).await;
+    let waiter = start(&later, "/200?print=waits;here=h;count=n");
+    logged("locks-guarded", "waits").await;
+    assert_eq!(run(&later, "here=other;count=n").await, "0");
+    cluster.set(|state| state.delays_confirmations = false);
+    assert_eq!(finish(writer).await.status(), 200);
+    assert_eq!(finish(waiter).await.text(), "1");
+}
+
+#[tokio::test]
 async fn a_turn_keeps_no_name_while_it_waits_for_a_takeover() {
     let (node, cluster) = Node::clustered();
     let server = server(&node, "locks-takeover").await;
