@@ -3248,6 +3248,12 @@ components:
           - 'null'
           description: Why the module is failing, or why its last reload left the old version running.
           default: null
+        unavailable_calls:
+          type: integer
+          format: int64
+          description: The calls that failed for lack of a lock, a majority, copies or capacity. It includes earlier versions, so only a rise matters.
+          default: 0
+          minimum: 0
         version:
           type:
           - string

@@ -163,6 +163,11 @@ impl Host for Node {
             .collect()
     }
 
+    fn unavailable_claims(&self) -> u64 {
+        let [_won, _taken, unavailable] = self.claim_results();
+        unavailable
+    }
+
     fn has_peer_without_pieces(&self) -> bool {
         self.inspector().is_some_and(|inspector| inspector.has_peer_without_pieces())
     }

@@ -48,6 +48,9 @@ pub trait Host: Backend {
     /// The names of the linked peers that report the same.
     async fn peers_without_voters(&self) -> Vec<String>;
 
+    /// How many claims of this node were unavailable since it started.
+    fn unavailable_claims(&self) -> u64;
+
     /// Whether a linked peer runs a numax that reads the files of releases only if they are stored whole.
     fn has_peer_without_pieces(&self) -> bool;
 

@@ -47,7 +47,7 @@ struct Shared {
     ignored: Mutex<BTreeMap<String, Ignored>>,
     /// True until the node has looked for releases in up-to-date data.
     are_unread: AtomicBool,
-    /// The releases whose files the node is sending, by release id.
+    /// The releases whose files the node is sending or has sent last, by release id.
     transfers: Mutex<BTreeMap<Hash, send::Sent>>,
 }
 

@@ -22,9 +22,10 @@ pub(super) struct Sent {
     /// The bytes up to each of its batches. The key counts all batches of this node, as the reports of peers do.
     bytes: BTreeMap<u64, u64>,
     total: u64,
+    has_ended: bool,
 }
 
-/// A running transfer. Dropping it ends its reports.
+/// A running transfer. After it is dropped, it is reported only for the nodes that lack a part of it.
 struct Transfer<'a> {
     releases: &'a Releases,
     replica: &'a Replica,
@@ -39,6 +40,9 @@ impl Peers for Transfer<'_> {
         let batches = earlier.fold(batch.seq, |sum, (_, batches)| sum.saturating_add(batches));
         let mut transfers = self.releases.shared.transfers.lock();
         let sent = transfers.entry(self.id).or_default();
+        if sent.has_ended {
+            *sent = Sent::default();
+        }
         sent.bytes.insert(batches, bytes);
         sent.total = total;
     }
@@ -50,12 +54,17 @@ impl Peers for Transfer<'_> {
 
 impl Drop for Transfer<'_> {
     fn drop(&mut self) {
-        self.releases.shared.transfers.lock().remove(&self.id);
+        let mut transfers = self.releases.shared.transfers.lock();
+        if let Some(sent) = transfers.remove(&self.id) {
+            transfers.retain(|_, other| !other.has_ended);
+            transfers.insert(self.id, Sent { has_ended: true, ..sent });
+        }
     }
 }
 
 impl Releases {
     /// How much a node has of each release that this node is sending, if it has applied so many batches of this node.
+    /// The last transfer that has ended counts too, while that node lacks a part of it.
     #[must_use]
     pub fn transfers(&self, batches: u64) -> Vec<TransferProgress> {
         let progress = |(id, sent): (&Hash, &Sent)| TransferProgress {
@@ -63,7 +72,10 @@ impl Releases {
             received_bytes: sent.bytes.range(..=batches).next_back().map_or(0, |(_, bytes)| *bytes),
             total_bytes: sent.total,
         };
-        self.shared.transfers.lock().iter().map(progress).collect()
+        let is_under_way = |sent: &Sent| {
+            !sent.has_ended || sent.bytes.keys().next_back().is_some_and(|last| batches < *last)
+        };
+        self.shared.transfers.lock().iter().filter(|(_, sent)| is_under_way(sent)).map(progress).collect()
     }
 
     /// The layout that all linked peers can read.

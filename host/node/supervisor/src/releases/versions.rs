@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use numax_api_types::format::clip;
 use numax_api_types::views::{ModuleVersion, PendingRelease};
+use numax_crdt::CopyCount;
+use numax_runtime::{Module, Quota};
 
 use super::Releases;
 use crate::modules::State;
@@ -26,6 +28,7 @@ impl Releases {
                 state: status.state.name().to_owned(),
                 trouble: failure.or(status.refused.as_ref()).map(shorten),
                 traffic: status.traffic(),
+                unavailable_calls: status.module.as_ref().map_or(0, |module| self.unavailable_calls(module)),
                 pending: None,
             };
             versions.insert(name, version);
@@ -38,5 +41,27 @@ impl Releases {
                 Some(PendingRelease { trouble: pending.trouble.as_ref().map(shorten), ..pending });
         }
         versions
+    }
+
+    /// Counts the causes, because an app may turn such a failure into any response. Claims and copies are counted for the whole node.
+    fn unavailable_calls(&self, module: &Module) -> u64 {
+        let locks = module.grant().lock_metrics();
+        let copies = self.host().bus().copies();
+        let failed_writes = match copies.wanted(module.grant().policy()) {
+            CopyCount::Nodes(2..) => {
+                let [_confirmed, (_, unconfirmed), (_, refused)] = copies.results();
+                unconfirmed + refused
+            }
+            // Such a write succeeds with one copy.
+            CopyCount::Nodes(_) | CopyCount::Auto => 0,
+        };
+        // Requests that wait for a lock can occupy all instances or connections.
+        let quotas = module.quotas().into_iter();
+        let capacity = quotas.filter(|it| matches!(it.quota, Quota::Instances | Quota::Connections));
+        locks.unavailable.get()
+            + locks.unconfirmed.get()
+            + self.host().unavailable_claims()
+            + failed_writes
+            + capacity.map(|it| it.exceeded).sum::<u64>()
     }
 }

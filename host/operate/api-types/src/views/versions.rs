@@ -25,6 +25,8 @@ pub struct ModuleVersion {
     pub trouble: Option<String>,
     /// The traffic since this version took over.
     pub traffic: Traffic,
+    /// The calls that failed for lack of a lock, a majority, copies or capacity. It includes earlier versions, so only a rise matters.
+    pub unavailable_calls: u64,
     /// A release that the node knows of and does not run.
     pub pending: Option<PendingRelease>,
 }

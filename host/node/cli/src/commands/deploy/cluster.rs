@@ -44,6 +44,9 @@ pub(super) async fn deploy(
     let known = publisher.known().await?;
     let mut watch =
         Watch::new(args.watch, versions(&known.reports, name).map(|(_, version)| version.traffic));
+    for (node, version) in versions(&known.reports, name) {
+        watch.record_unavailable_calls(node, version.unavailable_calls, false);
+    }
     let undo = undo_action(args, &publisher, &known);
     if let Err(failure) = &undo
         && args.watch != Some(0)
@@ -62,11 +65,12 @@ pub(super) async fn deploy(
     let id = Some(published.record.id().to_string());
     let alarm = loop {
         let cluster = rollout.poll().await?;
-        for (node, version) in versions(&cluster, name).filter(|(_, version)| version.version == id) {
-            watch.record(node, version.traffic);
-        }
-        if rollout.is_in_transit(&cluster) {
-            watch.excuse_failures();
+        let is_in_transit = rollout.is_in_transit(&cluster);
+        for (node, version) in versions(&cluster, name) {
+            if version.version == id {
+                watch.record(node, version.traffic);
+            }
+            watch.record_unavailable_calls(node, version.unavailable_calls, is_in_transit);
         }
         if let Some(alarm) = watch.alarm() {
             break alarm;

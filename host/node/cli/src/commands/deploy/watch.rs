@@ -20,37 +20,61 @@ pub(super) struct Watch {
     old: Traffic,
     /// The last reading of each node that runs the new version.
     new: BTreeMap<String, Traffic>,
-    /// The readings up to which failures are not the new version's.
-    excused: BTreeMap<String, Traffic>,
+    excuses: BTreeMap<String, Excuses>,
     began: Option<Instant>,
+}
+
+/// The failures of one node that are not the new version's.
+#[derive(Default)]
+struct Excuses {
+    /// The node's last count of unavailable calls.
+    unavailable_calls: u64,
+    /// Those calls whose failure has not shown in the traffic yet. `None` until the new version has run during a transfer.
+    unused: Option<u64>,
+    excused: Traffic,
 }
 
 impl Watch {
     pub(super) fn new(seconds: Option<u64>, old: impl Iterator<Item = Traffic>) -> Self {
-        Self { seconds, old: sum(old), new: BTreeMap::new(), excused: BTreeMap::new(), began: None }
+        Self { seconds, old: sum(old), new: BTreeMap::new(), excuses: BTreeMap::new(), began: None }
     }
 
     pub(super) fn record(&mut self, node: &str, traffic: Traffic) {
         // A node that has restarted counts from zero.
         let has_restarted =
             |old: &Traffic| traffic.responses < old.responses || traffic.handler_calls < old.handler_calls;
-        if self.excused.get(node).is_some_and(has_restarted) {
-            self.excused.remove(node);
+        if self.new.get(node).is_some_and(has_restarted) {
+            self.excuses.remove(node);
         }
         self.new.insert(node.to_owned(), traffic);
     }
 
-    /// Leaves out the responses and handler calls so far. Locks and copies can time out while a node is receiving the release,
-    /// whatever the version. Denials still count, because only the policy causes them.
-    pub(super) fn excuse_failures(&mut self) {
-        self.excused.clone_from(&self.new);
+    /// Takes a node's count of unavailable calls, after its traffic. While the release is in transit, each new one excuses one
+    /// failure, because locks and copies can then time out whatever the version.
+    pub(super) fn record_unavailable_calls(&mut self, node: &str, calls: u64, is_in_transit: bool) {
+        let Excuses { unavailable_calls, unused, excused } = self.excuses.entry(node.to_owned()).or_default();
+        let rise = calls.saturating_sub(std::mem::replace(unavailable_calls, calls));
+        let Some(new) = self.new.get(node).filter(|_| is_in_transit) else {
+            *unused = None;
+            return;
+        };
+        let available = rise.saturating_add(unused.unwrap_or(0));
+        let errors = available.min(new.errors.saturating_sub(excused.errors));
+        let failures =
+            (available - errors).min(new.handler_failures.saturating_sub(excused.handler_failures));
+        excused.responses += errors;
+        excused.errors += errors;
+        excused.handler_calls += failures;
+        excused.handler_failures += failures;
+        // The rest of the first rise is the old version's.
+        *unused = Some(if unused.is_some() { available - errors - failures } else { 0 });
     }
 
     /// Says what has risen, if the new version must be rolled back.
     pub(super) fn alarm(&self) -> Option<String> {
         let old = self.old;
         let all = sum(self.new.values().copied());
-        let excused = sum(self.excused.values().copied());
+        let excused = sum(self.excuses.values().map(|it| it.excused));
         let later = Traffic {
             responses: all.responses.saturating_sub(excused.responses),
             errors: all.errors.saturating_sub(excused.errors),
@@ -161,21 +185,27 @@ mod tests {
     }
 
     #[test]
-    fn only_denials_count_from_before_the_release_reached_every_node() {
-        let traffic =
-            |responses, errors, denials| Traffic { responses, errors, denials, ..Traffic::default() };
-        for (later, is_alarm) in [
-            (traffic(30, 11, 0), false),
-            (traffic(30, 12, 0), true),
-            (traffic(30, 9, 3), true),
+    fn a_transfer_excuses_only_one_failure_for_each_unavailable_call() {
+        // Each reading has the 5xx responses and the unavailable calls. There were 50 such calls before the deployment.
+        for (readings, is_in_transit, is_alarm) in [
+            (vec![(3, 50)], true, true),
+            (vec![(9, 59), (20, 70)], true, false),
+            (vec![(9, 59), (20, 67)], true, true),
+            (vec![(9, 59)], false, true),
+            // The calls are counted before their responses.
+            (vec![(0, 50), (0, 59), (9, 59)], true, false),
+            // The calls were the old version's.
+            (vec![(0, 59), (3, 59)], true, true),
             // The node has restarted.
-            (traffic(3, 3, 0), true),
+            (vec![(9, 59), (3, 0)], true, true),
         ] {
-            let mut watch = Watch::new(None, [traffic(100, 0, 0)].into_iter());
-            watch.record("a", traffic(10, 9, later.denials));
-            watch.excuse_failures();
-            watch.record("a", later);
-            assert_eq!(watch.alarm().is_some(), is_alarm, "{later:?}");
+            let mut watch = Watch::new(None, std::iter::empty());
+            watch.record_unavailable_calls("a", 50, false);
+            for (errors, calls) in readings.iter().copied() {
+                watch.record("a", Traffic { responses: errors, errors, ..Traffic::default() });
+                watch.record_unavailable_calls("a", calls, is_in_transit);
+            }
+            assert_eq!(watch.alarm().is_some(), is_alarm, "{readings:?}");
         }
     }
 

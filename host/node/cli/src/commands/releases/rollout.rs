@@ -1,7 +1,7 @@
 //! Follows a published release across the cluster. Only the first node is asked: it collects its peers' reports.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use numax_api_types::format::{counted, printable};
 use numax_api_types::views::{ClusterFacts, ClusterNode};
@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::node_progress::{NO_LINK, NO_REPORT, Progress, Tracker};
 use super::publisher::{Published, Publisher};
+use super::transfer::{PRINT_INTERVAL, received};
 use crate::commands::{print, print_json};
 use crate::exit::Failure;
 use crate::progress::note;
@@ -27,6 +28,8 @@ pub(crate) struct Rollout<'a> {
     tracker: Tracker<'a>,
     /// Names and progress, by node id.
     nodes: BTreeMap<String, (String, Progress)>,
+    /// When it was last due to show what late nodes have received.
+    printed: Instant,
 }
 
 /// Waits until every node has switched, has failed or is unreachable.
@@ -47,7 +50,13 @@ pub(crate) async fn follow<'a>(
 
 impl<'a> Rollout<'a> {
     pub(crate) fn new(publisher: &'a Publisher, published: &'a Published) -> Self {
-        Self { publisher, published, tracker: Tracker::new(&published.record), nodes: BTreeMap::new() }
+        Self {
+            publisher,
+            published,
+            tracker: Tracker::new(&published.record),
+            nodes: BTreeMap::new(),
+            printed: Instant::now(),
+        }
     }
 
     /// Reads the reports once, and prints what has changed.
@@ -83,6 +92,12 @@ impl<'a> Rollout<'a> {
             }
             self.nodes.insert(node.id.clone(), (name, new));
         }
+        if self.printed.elapsed() >= PRINT_INTERVAL {
+            self.printed = Instant::now();
+            let release = self.published.record.id().to_string();
+            let late = cluster.nodes.iter().filter(|node| self.is_receiving(node));
+            late.filter_map(|node| received(node, &release)).for_each(|line| note(&line));
+        }
         Ok(cluster)
     }
 
@@ -92,10 +107,12 @@ impl<'a> Rollout<'a> {
 
     /// Whether the release is still on its way to a node. The writes of the other nodes then wait behind it.
     pub(crate) fn is_in_transit(&self, cluster: &ClusterFacts) -> bool {
-        cluster.nodes.iter().any(|node| {
-            let is_working = matches!(self.nodes.get(&node.id), Some((_, Progress::Working(_))));
-            is_working && self.tracker.may_lack_release(node)
-        })
+        cluster.nodes.iter().any(|node| self.is_receiving(node))
+    }
+
+    fn is_receiving(&self, node: &ClusterNode) -> bool {
+        let is_working = matches!(self.nodes.get(&node.id), Some((_, Progress::Working(_))));
+        is_working && self.tracker.may_lack_release(node)
     }
 
     pub(crate) fn json(&self) -> Value {

@@ -13,7 +13,7 @@ use crate::progress::note;
 /// The first node keeps its peers' reports current only while it is asked about this often.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-const PRINT_INTERVAL: Duration = Duration::from_secs(5);
+pub(super) const PRINT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A large cluster shows only the peers that have least.
 const MAX_PEERS: usize = 10;
@@ -57,13 +57,14 @@ fn lines(cluster: &ClusterFacts, release: &str) -> Vec<String> {
     peers.truncate(MAX_PEERS);
     peers.sort_by_key(|node| &node.name);
     let line = |node: &ClusterNode| {
-        let name = printable(&node.name);
-        match transfer(node) {
-            Some(TransferProgress { received_bytes, total_bytes, .. }) => {
-                format!("{name}: received {} of {}", size(received_bytes), size(total_bytes))
-            }
-            None => format!("{name}: no report"),
-        }
+        received(node, release).unwrap_or_else(|| format!("{}: no report", printable(&node.name)))
     };
     peers.into_iter().map(line).collect()
+}
+
+/// The line that says how much a node has of a release, if its files are on their way.
+pub(super) fn received(node: &ClusterNode, release: &str) -> Option<String> {
+    let TransferProgress { received_bytes, total_bytes, .. } =
+        node.transfers.iter().find(|it| it.release == release)?;
+    Some(format!("{}: received {} of {}", printable(&node.name), size(*received_bytes), size(*total_bytes)))
 }
