@@ -10,6 +10,6 @@ mod voters;
 pub use change::{Change, load_command};
 pub use restore::start_deployed;
 pub use store::has_uploads;
-pub(crate) use store::{FromRelease, installed_release, read_files};
+pub(crate) use store::{FromRelease, installed_release, pin_versions, read_files, stored_versions};
 pub(crate) use validate::{is_module_name, module_name, not_vulnerable};
 pub use voters::needs_voters;

@@ -3,6 +3,7 @@
 //! ```text
 //! uploaded-modules/NAME/module.json            which version is active
 //! uploaded-modules/NAME/VERSION/version.json   hash, environment and release number
+//! uploaded-modules/NAME/VERSION/pinned         if present, the version stays although module.json does not name it
 //! uploaded-modules/NAME/VERSION/NAME.wasm      and its policy, signature and static files, as `numax build` lays them out
 //! ```
 //!
@@ -25,6 +26,7 @@ use crate::modules::{ModuleError, problems, sha256};
 const ROOT: &str = "uploaded-modules";
 const RECORD: &str = "module.json";
 const MANIFEST: &str = "version.json";
+const PIN: &str = "pinned";
 
 /// Holds uploaded commands while they load. No module can have this name.
 const COMMANDS: &str = ".commands";
@@ -110,6 +112,31 @@ pub(crate) fn read_files(datastore: &Path, name: &str, id: &str, static_files: &
     let main = [numax_policy::signature::path_for(&policy), policy, config.path];
     let paths = main.into_iter().chain(static_files.iter().map(|path| public.join(path)));
     paths.filter_map(|path| Some(fs::read(path).ok()?.into())).collect()
+}
+
+/// The ids of the versions of a module that are on the disk.
+pub(crate) fn stored_versions(datastore: &Path, name: &str) -> io::Result<Vec<String>> {
+    let store = ModuleStore::new(datastore, name);
+    Ok(entries(&store.folder)?.into_iter().filter(|id| store.manifest(id).is_ok()).collect())
+}
+
+/// Unpins the versions that are not `listed`, so that the next change deletes them. With `pins_listed`, it pins the others.
+pub(crate) fn pin_versions(
+    datastore: &Path,
+    name: &str,
+    listed: &[String],
+    pins_listed: bool,
+) -> io::Result<()> {
+    let store = ModuleStore::new(datastore, name);
+    for id in stored_versions(datastore, name)? {
+        let pin = store.folder.join(&id).join(PIN);
+        match (listed.contains(&id), pin.exists()) {
+            (true, false) if pins_listed => fs::write(pin, "")?,
+            (false, true) => fs::remove_file(pin)?,
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 impl ModuleStore {
@@ -236,10 +263,11 @@ impl ModuleStore {
         }
     }
 
-    /// Deletes the versions that the stored record does not name.
+    /// Deletes the versions that the stored record does not name, unless they are pinned.
     pub(super) fn prune(&self) {
         let (Ok(record), Ok(ids)) = (self.record(), entries(&self.folder)) else { return };
-        ids.iter().filter(|id| record.versions().all(|kept| kept != *id)).for_each(|id| self.discard(id));
+        let unused = ids.iter().filter(|id| record.versions().all(|kept| kept != *id));
+        unused.filter(|id| !self.folder.join(id).join(PIN).exists()).for_each(|id| self.discard(id));
         // This fails, as intended, unless the folder is empty.
         let _ = fs::remove_dir(&self.folder);
     }

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use super::Releases;
 use super::fetch::{Fetched, fetch};
 use super::known::{Known, reference};
-use super::repair::repair;
+use super::repair::{pin_concurrent_releases, repair};
 use crate::deployments::Change;
 use crate::modules::problems::of_upload;
 
@@ -130,6 +130,7 @@ async fn step(releases: &Releases, name: &str, catalog: &Catalog) -> Result<(), 
         }
     })?;
     releases.report_release(name, &known);
+    pin_concurrent_releases(releases, name, &known.ranking).await;
     let Some(release) = known.ranking.current() else { return Ok(()) };
     if !known.has_accepted(release) || !releases.has_followed(&known, release) {
         if let Err(failure) = switch(releases, catalog, release).await {

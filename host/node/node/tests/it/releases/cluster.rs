@@ -1,8 +1,10 @@
 //! Releases reach every node.
 
 use numax_api_types::{NodeState, RuntimeControl, UploadMode};
+use numax_crdt::{Key, Kind};
 use numax_net::NodeKey;
 use numax_releases::{Action, Files};
+use numax_replica::Draft;
 use numax_snapshots::{AwsVariables, Repository, RestoreOptions, quiet};
 
 use super::site::{App, Site, sign};
@@ -107,6 +109,32 @@ async fn a_file_that_one_side_of_a_partition_prunes_is_restored_for_the_other_si
     a.follows(&winner).await;
     assert_eq!(a.label().await, "old");
     tokio::join!(a.stop(), b.stop());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lost_release_gets_back_a_file_that_is_deleted_two_switches_later() {
+    let site = Site::new();
+    let lost = App::new("lost");
+    let a = site.start("a", &[]).await;
+    let concurrent = a.next(App::new("2").action()).await;
+    site.deploy(&a, &lost).await;
+    for (number, label) in [(2, "2"), (3, "3")] {
+        let app = App::new(label);
+        let statement = numax_releases::Statement { number, action: app.action(), ..concurrent.clone() };
+        let record = sign(&site.key, statement);
+        a.write_rows(&record, app.files).await;
+        a.follows(&record).await;
+    }
+    let lists = Key::new("__nx/release-pieces/app/lists".to_owned()).unwrap();
+    let file = lost.content.files["version.txt"];
+    let mut draft = Draft::new(a.running.replica.reader(), 0);
+    draft.load_inline(true);
+    assert!(draft.as_system(|draft| draft.named_get(Kind::BLOB_CHUNKS, &lists, &file.0)).unwrap().is_some());
+    draft.as_system(|draft| draft.named_remove(Kind::BLOB_CHUNKS, &lists, &file.0)).unwrap();
+    a.running.replica.commit(draft.take()).await.unwrap();
+    a.follows(&site.deploy(&a, &App::new("4")).await).await;
+    a.until("stored the file again", async |node| node.missing(&lost).await.is_empty()).await;
+    a.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
