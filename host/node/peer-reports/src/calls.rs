@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use numax_api_types::RetireRequest;
 use numax_crdt::NodeId;
+use numax_runtime::{Bus, PeerState};
 use numax_wire::Message;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -17,6 +18,9 @@ use crate::snapshot::Step;
 
 /// Messages that may wait for the cluster's task.
 const QUEUE: usize = 64;
+
+/// The round trips that a reply may take beyond its timeout. A lost packet or a full congestion window costs one each.
+pub(crate) const EXTRA_ROUND_TRIPS: u32 = 4;
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -53,16 +57,24 @@ pub(crate) enum Request {
 pub type Outgoing = mpsc::Receiver<(NodeId, Message)>;
 
 pub(crate) struct Calls {
+    bus: Bus,
     outgoing: mpsc::Sender<(NodeId, Message)>,
     pending: Mutex<BTreeMap<(NodeId, u64), oneshot::Sender<Bytes>>>,
 }
 
 impl Calls {
-    pub(crate) fn new() -> (Self, Outgoing) {
+    pub(crate) fn new(bus: Bus) -> (Self, Outgoing) {
         let (outgoing, receiver) = mpsc::channel(QUEUE);
-        (Self { outgoing, pending: Mutex::default() }, receiver)
+        (Self { bus, outgoing, pending: Mutex::default() }, receiver)
     }
 
+    /// The measured round trip to a peer. It is zero unless the peer is alive, so that nobody waits longer for a dead one.
+    pub(crate) fn round_trip(&self, peer: NodeId) -> Duration {
+        let alive = self.bus.peers().into_iter().find(|it| it.id == peer && it.state == PeerState::Alive);
+        alive.and_then(|it| it.rtt).unwrap_or_default()
+    }
+
+    /// The `timeout` need not allow for a long link.
     pub(crate) async fn call<T: DeserializeOwned>(
         &self,
         peer: NodeId,
@@ -70,14 +82,17 @@ impl Calls {
         timeout: Duration,
     ) -> Result<T, String> {
         let id = rand::random();
-        let (sender, reply) = oneshot::channel();
+        let (sender, mut receiver) = oneshot::channel();
         {
             let mut pending = self.pending.lock();
             pending.retain(|_, caller| !caller.is_closed());
             pending.insert((peer, id), sender);
         }
         self.send(peer, Message::Inspect { id, body: json!(request).to_string().into() }).await;
-        let reply = tokio::time::timeout(timeout, reply).await;
+        let mut reply = tokio::time::timeout(timeout, &mut receiver).await;
+        if reply.is_err() {
+            reply = tokio::time::timeout(self.round_trip(peer) * EXTRA_ROUND_TRIPS, receiver).await;
+        }
         let reply = reply.map_err(|_| "it did not reply")?;
         let body = reply.map_err(|_| "it has no link with this node")?;
         serde_json::from_slice(&body).map_err(|error| format!("its reply is not valid: {error}"))?
@@ -108,5 +123,46 @@ impl Calls {
     /// Fails the calls to the selected peers.
     pub(crate) fn fail(&self, selected: impl Fn(NodeId) -> bool) {
         self.pending.lock().retain(|(peer, _), _| !selected(*peer));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use numax_runtime::PeerView;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_late_reply_is_awaited_only_from_a_live_peer_on_a_long_link() {
+        let peer = NodeId([1; 32]);
+        let long = Some(Duration::from_secs(60));
+        for (state, rtt, is_awaited) in [
+            (PeerState::Alive, long, true),
+            (PeerState::Suspect, long, false),
+            (PeerState::Alive, None, false),
+        ] {
+            let bus = Bus::default();
+            bus.set_peer(PeerView {
+                id: peer,
+                name: String::new(),
+                addresses: Vec::new(),
+                facts: Bytes::new(),
+                state,
+                rtt,
+            });
+            let (calls, mut outgoing) = Calls::new(bus);
+            let reply_late = async {
+                let Some((_, Message::Inspect { id, .. })) = outgoing.recv().await else {
+                    panic!("no request")
+                };
+                for _ in 0..10 {
+                    tokio::time::sleep(Duration::from_millis(10)).await;
+                }
+                calls.complete(peer, id, Bytes::from_static(br#"{"Ok":7}"#));
+            };
+            let (reply, ()) =
+                tokio::join!(calls.call::<u32>(peer, Request::Version, Duration::ZERO), reply_late);
+            assert_eq!(reply.ok(), is_awaited.then_some(7), "{state:?} {rtt:?}");
+        }
     }
 }

@@ -51,7 +51,7 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 
 pub use calls::Outgoing;
-use calls::{Calls, Request};
+use calls::{Calls, EXTRA_ROUND_TRIPS, Request};
 use clocks::Clocks;
 use findings::Findings;
 pub use former::{Sighting, sightings};
@@ -67,8 +67,10 @@ pub use throughput::{ModuleRates, Throughput, Totals};
 const REPORT_INTERVAL: Duration = Duration::from_millis(900);
 /// How long a report is awaited, how long it stays valid, and how long a viewer counts as present.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a new viewer waits for the first reports.
+/// How long a new viewer waits for the first reports, beyond the longest round trip.
 const FIRST_REPORTS: Duration = Duration::from_millis(500);
+/// The longest round trip that a new viewer waits for. Its own request has 20 s.
+const MAX_AWAITED_ROUND_TRIP: Duration = Duration::from_secs(8);
 /// How long healing waits for the comparison that records what differed.
 const EXPLAIN_TIMEOUT: Duration = Duration::from_secs(20);
 /// Open findings are checked again after a pause of this many times the last check, which uses about 2 % of a core.
@@ -172,8 +174,12 @@ impl Inspector {
                 join_all(this.linked().into_iter().map(|peer| this.poll(peer))).await
             });
             if is_first {
+                let longest = self.linked().into_iter().map(|peer| self.calls.round_trip(peer)).max();
+                let limit = FIRST_REPORTS + longest.unwrap_or_default().min(MAX_AWAITED_ROUND_TRIP);
                 // Peers that are slower show as unknown until the next call.
-                let _ = tokio::time::timeout(FIRST_REPORTS, poll).await;
+                let _ = tokio::time::timeout(limit, poll).await;
+                // Otherwise the viewer would count as new again after a long wait.
+                self.state.lock().polled = Some(Instant::now());
             }
         }
     }
@@ -304,8 +310,11 @@ impl Inspector {
     async fn fetch_report(&self, peer: NodeId, timeout: Duration) -> Result<Report, String> {
         let began = Instant::now();
         let mut report: Report = self.calls.call(peer, Request::Report, timeout).await?;
-        report.measure_clock(now_ms(), began.elapsed());
-        self.clocks.lock().record(peer, report.clock_offset_ms);
+        // A reply that was delayed in one direction would make the clock seem wrong.
+        if began.elapsed() <= REPORT_TIMEOUT + self.calls.round_trip(peer) {
+            report.measure_clock(now_ms(), began.elapsed());
+            self.clocks.lock().record(peer, report.clock_offset_ms);
+        }
         Ok(report)
     }
 
@@ -322,7 +331,7 @@ impl Inspector {
 impl Inspector {
     /// Returns the inspector, and the messages that it wants sent.
     pub fn new(node: Sources) -> (Arc<Self>, Outgoing) {
-        let (calls, outgoing) = Calls::new();
+        let (calls, outgoing) = Calls::new(node.bus.clone());
         let comparing = watch::Sender::new(false);
         let is_retiring = retirement::write_barrier(&node.replica);
         let inspector =
@@ -423,7 +432,10 @@ impl Inspector {
         self.measure_due_clocks();
         let mut state = self.state.lock();
         state.sessions.close(|_, _| false);
-        state.reports.retain(|_, (received, _)| received.elapsed() < REPORT_TIMEOUT);
+        state.reports.retain(|peer, (received, _)| {
+            let age = received.elapsed();
+            age < REPORT_TIMEOUT || age < REPORT_TIMEOUT + self.calls.round_trip(*peer) * EXTRA_ROUND_TRIPS
+        });
         let peers = state.findings.differing_peers();
         let began = Instant::now();
         if peers.is_empty() || state.is_rechecking || state.next_recheck.is_some_and(|next| began < next) {

@@ -10,6 +10,9 @@ use numax_releases::Record;
 /// How long a node may send no report, receive nothing, or show no sign of the release. Records replicate within a second or two.
 const SILENCE_LIMIT: Duration = Duration::from_secs(15);
 
+/// The round trips to a live node that are added to that limit. The first node waits as many for a report.
+const EXTRA_ROUND_TRIPS: u32 = 4;
+
 /// How long a node may fetch, compile and start. Its own limit for a start is 2 minutes.
 const ROLLOUT_LIMIT: Duration = Duration::from_secs(600);
 
@@ -58,7 +61,7 @@ pub(super) struct Tracker<'a> {
 #[derive(Clone, Copy)]
 struct Waited {
     total: Duration,
-    /// The time since the node last received a batch on its way to the release.
+    /// The time since the node last received a batch on its way to the release, less the allowance for a long link.
     idle: Duration,
     lacks_release: bool,
 }
@@ -94,9 +97,10 @@ impl<'a> Tracker<'a> {
 
     pub(super) fn progress(&self, node: &ClusterNode) -> Progress {
         let (received, changed) = self.received.get(&node.id).copied().unwrap_or((None, self.began));
+        let round_trip = Duration::from_micros(node.rtt_us.filter(|_| node.state == "alive").unwrap_or(0));
         let waited = Waited {
             total: self.began.elapsed(),
-            idle: changed.elapsed(),
+            idle: changed.elapsed().saturating_sub(round_trip * EXTRA_ROUND_TRIPS),
             lacks_release: received.is_some(),
         };
         progress(node, self.record, waited)
@@ -252,6 +256,13 @@ mod tests {
                 progress(&node, &record, Waited { total: time, idle: time, lacks_release }).text()
             });
             assert!(first.contains(at_first) && last.contains(at_last), "{first}; {last}");
+        }
+
+        let began = Instant::now().checked_sub(SILENCE_LIMIT).unwrap();
+        let tracker = Tracker { began, ..Tracker::new(&record) };
+        for (state, expected) in [("alive", "waiting"), ("suspect", "unreachable")] {
+            let distant = ClusterNode { rtt_us: Some(60_000_000), ..silent(state, Some("quic")) };
+            assert_eq!(tracker.progress(&distant).text(), expected);
         }
     }
 }
