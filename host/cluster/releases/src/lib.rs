@@ -29,5 +29,5 @@ pub use prune::prune;
 pub use record::{MAX_RECORD, Record, Refusal};
 pub use statement::{Action, Content, Statement};
 pub use store::{INDEX, publish};
-pub use transfer::{Peers, Progress, abandon, needs_pacing, transfer};
+pub use transfer::{Peers, Progress, abandon, abandon_interrupted, needs_pacing, transfer};
 pub use trust::{Ignored, MAX_UNVERIFIED_NUMBER, Release, Trust};

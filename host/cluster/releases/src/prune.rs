@@ -18,7 +18,7 @@ use crate::{Catalog, Hash, pieces};
 /// Whole files that are removed at once. Each takes several commits, and the committer groups those that wait together.
 const CONCURRENT_FILES: usize = 32;
 
-/// A marker of this age is what a crash has left. In a day, a link of 16 kbit/s carries the largest upload.
+/// A marker of this age is from a node that crashed and has not returned. In a day, a link of 16 kbit/s carries the largest upload.
 const MARKER_LIFETIME_MS: u64 = 24 * 60 * 60 * 1000;
 
 /// Deletes a module's releases beyond the last [`KEPT`](crate::KEPT), and the files and pieces that no remaining record uses.

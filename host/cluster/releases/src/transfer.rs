@@ -13,7 +13,7 @@ use numax_replica::{DraftError, Replica};
 
 use crate::files::{Files, Layout};
 use crate::plan::{Plan, Row};
-use crate::rows::{KIND, commit};
+use crate::rows::{self, KIND, blocking, commit};
 use crate::window::Window;
 use crate::{Hash, Record};
 
@@ -80,8 +80,9 @@ pub async fn transfer(
     let stored = Files::of(replica, &record.statement().module);
     let markers = stored.markers_key()?;
     let id = record.id();
-    let began_ms = Bytes::copy_from_slice(&replica.now_ms().to_be_bytes());
-    commit(replica, move |draft| draft.named_put(KIND, &markers, &id.0, began_ms)).await?;
+    let mut marker = replica.now_ms().to_be_bytes().to_vec();
+    marker.extend_from_slice(&replica.node().0);
+    commit(replica, move |draft| draft.named_put(KIND, &markers, &id.0, Bytes::from(marker))).await?;
 
     let plan = Plan::new(&stored, files, layout, usize::MAX).await?;
     let window = Window::new(Instant::now());
@@ -104,6 +105,34 @@ pub async fn abandon(replica: &Replica, record: &Record) -> Result<(), DraftErro
     let markers = Files::of(replica, &record.statement().module).markers_key()?;
     let id = record.id();
     commit(replica, move |draft| draft.named_remove(KIND, &markers, &id.0)).await.map(drop)
+}
+
+/// Ends the transfers of a module that this node began before its process started, which a crash has interrupted.
+///
+/// # Errors
+/// Storage cannot be read or written.
+pub async fn abandon_interrupted(replica: &Replica, module: &str, started_ms: u64) -> Result<(), DraftError> {
+    let stored = Files::of(replica, module);
+    let markers = stored.markers_key()?;
+    let interrupted = blocking(move || {
+        let own = stored.replica.node();
+        let mut ids = Vec::new();
+        rows::for_each(&stored.replica, &stored.markers_key()?, |id, marker| {
+            if let Some((began_ms, node)) = marker.split_first_chunk::<8>()
+                && node == own.0.as_slice()
+                && u64::from_be_bytes(*began_ms) < started_ms
+            {
+                ids.push(id.to_vec());
+            }
+        })?;
+        Ok(ids)
+    })
+    .await?;
+    for id in interrupted {
+        let markers = markers.clone();
+        commit(replica, move |draft| draft.named_remove(KIND, &markers, &id)).await?;
+    }
+    Ok(())
 }
 
 struct Writer<'a, P> {

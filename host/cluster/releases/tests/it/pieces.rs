@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use numax_crdt::{Dot, Key, Kind, Range};
 use numax_releases::{
-    Action, Files, Hash, Layout, Peers, Progress, Record, abandon, prune, publish, transfer,
+    Action, Files, Hash, Layout, Peers, Progress, Record, abandon, abandon_interrupted, prune, publish,
+    transfer,
 };
 use numax_replica::{Draft, DraftError, Replica};
 use tokio::sync::Notify;
@@ -179,6 +180,32 @@ async fn the_pieces_of_an_abandoned_or_crashed_transfer_are_deleted() {
     clean_up(&replica, &signer).await;
     assert_eq!(piece_count(&replica).await, 1);
     assert_eq!(edit(&replica, |draft| draft.named_count(Kind::BLOB_CHUNKS, &markers)).await, 0);
+}
+
+#[tokio::test]
+async fn a_restarted_node_ends_only_its_own_earlier_transfers() {
+    let replica = replica();
+    let signer = Signer::new();
+    publish_five(&replica, &signer).await;
+    let started_ms = replica.now_ms();
+    let version = Version::new(&signer, 20, text(1));
+    version.transfer(&replica, Layout::Pieces).await;
+    abandon_interrupted(&replica, "shop", started_ms).await.unwrap();
+    clean_up(&replica, &signer).await;
+    assert!(version.is_stored(&replica).await);
+    abandon_interrupted(&replica, "shop", replica.now_ms() + 1).await.unwrap();
+    clean_up(&replica, &signer).await;
+    assert_eq!(piece_count(&replica).await, 1);
+
+    let markers = Key::new("__nx/release-pieces/shop/markers".to_owned()).unwrap();
+    let mut of_peer = started_ms.to_be_bytes().to_vec();
+    of_peer.extend([2; 32]);
+    edit(&replica, |draft| {
+        draft.named_put(Kind::BLOB_CHUNKS, &markers, &version.record.id().0, Bytes::from(of_peer))
+    })
+    .await;
+    abandon_interrupted(&replica, "shop", replica.now_ms() + 1).await.unwrap();
+    assert_eq!(edit(&replica, |draft| draft.named_count(Kind::BLOB_CHUNKS, &markers)).await, 1);
 }
 
 #[tokio::test]

@@ -130,6 +130,7 @@ async fn step(releases: &Releases, name: &str, catalog: &Catalog) -> Result<(), 
         }
     })?;
     releases.report_release(name, &known);
+    releases.abandon_interrupted(name).await;
     pin_concurrent_releases(releases, name, &known.ranking).await;
     let Some(release) = known.ranking.current() else { return Ok(()) };
     if !known.has_accepted(release) || !releases.has_followed(&known, release) {

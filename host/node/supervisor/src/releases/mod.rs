@@ -23,6 +23,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use numax_api_types::ReleaseProgress;
+use numax_api_types::format::now_ms;
 use numax_api_types::views::PendingRelease;
 use numax_releases::{Hash, Ignored};
 use parking_lot::Mutex;
@@ -49,13 +50,15 @@ struct Shared {
     are_unread: AtomicBool,
     /// The releases whose files the node is sending or has sent last, by release id.
     transfers: Mutex<BTreeMap<Hash, send::Sent>>,
+    /// When the node started, in Unix milliseconds.
+    started_ms: u64,
 }
 
 impl Releases {
     /// The releases for the modules of this supervisor. Nothing is followed before [`Releases::follow`].
     #[must_use]
     pub fn new(supervisor: Supervisor) -> Self {
-        Self { supervisor, shared: Arc::default() }
+        Self { supervisor, shared: Arc::new(Shared { started_ms: now_ms(), ..Shared::default() }) }
     }
 
     /// How far this node has followed the releases of each module that has one.

@@ -108,6 +108,15 @@ impl Releases {
         }
     }
 
+    /// Lets the clean-up go on after a crash of this node during a transfer.
+    pub(super) async fn abandon_interrupted(&self, module: &str) {
+        let Some(replica) = self.host().opened_replica().filter(|_| self.has_current_data()) else { return };
+        if let Err(error) = numax_releases::abandon_interrupted(replica, module, self.shared.started_ms).await
+        {
+            tracing::warn!(module, %error, "cannot end an interrupted transfer; old files stay for up to a day");
+        }
+    }
+
     /// Returns when the files of a release are no longer worth sending.
     async fn interruption(&self, release: &Release) -> Problem {
         let name = &release.statement().module;
