@@ -140,15 +140,19 @@ impl RestoredRelease {
             true => format!("{} from its installed copy, but a new node will ignore it", self.outcome()),
             false => format!("{}: the node will ignore release {release}", self.outcome()),
         };
-        // The node may get its certificate or its cluster name only when it starts.
-        let unless = match ignored.is_for_this_cluster {
-            true => "",
-            false => "unless the node starts with the CA and cluster name of the backup, ",
-        };
-        let key = self.needs_key.as_ref().filter(|_| ignored.is_key_trusted);
-        let key =
-            key.map(|key| format!("; it also needs the key {key} in `trusted_keys`")).unwrap_or_default();
-        format!("{outcome}, because {reason}; {unless}{next}{key}")
+        let as_configured = format!("{outcome}, because {reason}; {next}");
+        if ignored.is_for_this_cluster {
+            return as_configured;
+        }
+        // The node may get its certificate or its cluster name only when it starts, so that case comes first.
+        let module = &self.module;
+        let effect = if ignored.content().is_some() { "run" } else { "remove it" };
+        let key = self.needs_key.as_ref().map(|key| format!(", and `trusted_keys` has the key {key}"));
+        format!(
+            "release {release} of {module} will {effect} if the node starts with the CA and cluster name of the backup{}; \
+             otherwise {as_configured}",
+            key.unwrap_or_default()
+        )
     }
 }
 

@@ -48,6 +48,7 @@ async fn a_restore_names_the_release_that_will_run_and_what_it_needs() {
         ("b", vec![], "restored", Some(1), true, "will run if `trusted_keys` has the key"),
         ("b", vec![other_key], "ignored", None, true, "is not in `trusted_keys`"),
         ("uncertified", vec![], "ignored", None, true, "--other-cluster"),
+        ("uncertified", vec![], "ignored", None, true, "of app will run if the node starts with the CA"),
     ] {
         let said = restore(&saved, config(name, keys)).await;
         let found = (said["state"].as_str(), said["runs"]["number"].as_u64(), said["needs_key"].is_string());
