@@ -15,7 +15,7 @@ pub struct State {
     pub events: Vec<String>,
     /// The keys that were asked for.
     pub keys: Vec<String>,
-    /// The names that turns hold.
+    /// The keys that turns hold.
     held: Vec<String>,
     session: u64,
     /// A name that another node holds.
@@ -74,7 +74,7 @@ impl Cluster {
         let LockRequest { key, deadline, awaits_takeover } = request;
         let key = key.as_str().unwrap().to_owned();
         let name = key.splitn(4, '/').last().unwrap().to_owned();
-        self.set(|state| state.keys.push(key));
+        self.set(|state| state.keys.push(key.clone()));
         self.record("ask", &name);
         if self.get(|state| state.refused == Some(&name)) {
             return Err("there is no majority; see `numax status`".to_owned().into());
@@ -83,11 +83,11 @@ impl Cluster {
             return Err(LockRefusal::HolderDown);
         }
         let is_free = |state: &State| {
-            ![state.elsewhere, state.down].contains(&Some(&name)) && !state.held.contains(&name)
+            ![state.elsewhere, state.down].contains(&Some(&name)) && !state.held.contains(&key)
         };
         let take = |state: &mut State| {
             let takes = is_free(state);
-            state.held.extend(takes.then(|| name.clone()));
+            state.held.extend(takes.then(|| key.clone()));
             takes
         };
         let mut state = self.0.subscribe();
@@ -100,6 +100,7 @@ impl Cluster {
         let session = Origin { node: replica.node(), start: self.get(|state| state.session) };
         Ok(Box::new(Share {
             cluster: self.clone(),
+            key,
             name,
             end: "drop",
             session,
@@ -111,6 +112,7 @@ impl Cluster {
 
 struct Share {
     cluster: Cluster,
+    key: String,
     name: String,
     end: &'static str,
     session: Origin,
@@ -152,6 +154,6 @@ impl ClusterHold for Share {
 impl Drop for Share {
     fn drop(&mut self) {
         self.cluster.record(self.end, &self.name);
-        self.cluster.set(|state| state.held.retain(|name| *name != self.name));
+        self.cluster.set(|state| state.held.retain(|key| *key != self.key));
     }
 }
