@@ -4,7 +4,6 @@
 
 use numax_crdt::Key;
 
-use super::waiting::Wait;
 use super::{Locks, Name, Purpose, Stage};
 use crate::config::Planted;
 use crate::event::{Effect, Ending};
@@ -90,17 +89,5 @@ impl Locks {
 
     pub(super) fn release(&mut self, key: &Key, owner: String) -> u64 {
         self.write(Purpose::Release(key.clone(), owner.clone()), Edit::Release(key.clone(), owner))
-    }
-
-    pub(super) fn release_done(&mut self, number: u64, key: &Key, is_written: bool) {
-        if !is_written {
-            // The survey finds the claim again, and so retries the release.
-            self.survey_soon();
-        }
-        self.with_name(key, |this, key, name| match name.stage {
-            Stage::Releasing(own) if own == number => name.stage = Stage::Waiting(Wait::free(this.now)),
-            _ if is_written => this.changed(key, name),
-            _ => {}
-        });
     }
 }

@@ -241,4 +241,16 @@ impl Locks {
             _ => {}
         }
     }
+
+    pub(super) fn release_done(&mut self, number: u64, key: &Key, is_written: bool) {
+        if !is_written {
+            // The survey finds the claim again, and so retries the release.
+            self.survey_soon();
+        }
+        self.with_name(key, |this, key, name| match name.stage {
+            Stage::Releasing(own) if own == number => name.stage = Stage::Waiting(Wait::free(this.now)),
+            _ if is_written => this.changed(key, name),
+            _ => {}
+        });
+    }
 }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use numax_crdt::{Ask, Dot, HlcClock, Ingested, Key, Kind, Origin, Told};
 use numax_store::Low;
 
-use super::{CommitTicket, Core, undecided::Decided};
+use super::{CommitTicket, Core};
 use crate::{
     applied::Applied,
     config::Durability,
@@ -187,7 +187,7 @@ impl Core {
                 self.refused(error)
             }));
         }
-        let mut decided = Decided::new();
+        let mut decided = Vec::new();
         let staged = self.stage_decisions(&mut group).map(|staged| decided = staged);
         if let Err(error) = staged.and_then(|()| self.append(&group))
             && !self.config.has_bug(Planted::AnsweredAnyway)
