@@ -43,14 +43,15 @@ fn a_long_transfer_fails_no_lock_and_gives_way_to_a_rollback() {
     let relay = runtime.block_on(Relay::start(2)).unwrap();
     let site = site();
     let nodes = relayed_pair(&site, &relay);
+    site.write_app(&guest("examples/locks"), "1");
+    site.write("app.policy.toml", policy("/*").replace("[http]", "locks = true\n[http]"));
+    site.numax(DEPLOY).expect(0, &[]);
+    // The listener opens with the first module.
     let url = nodes[0].listener("http");
     let lock = || {
         let body = fetch(&url, "/200?lock=tea;next=sold").body;
         body.parse::<u64>().map_err(|_| body)
     };
-    site.write_app(&guest("examples/locks"), "1");
-    site.write("app.policy.toml", policy("/*").replace("[http]", "locks = true\n[http]"));
-    site.numax(DEPLOY).expect(0, &[]);
     until("a lock is granted", || lock().is_ok());
 
     slow_down(&relay);
