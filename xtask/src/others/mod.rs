@@ -107,6 +107,7 @@ pub fn run(filter: &str, options: &Options) -> Result<()> {
         return jobs::skip_if_unavailable(name, test());
     }
     Language::require_all_in_ci()?;
+    setup::toolchain()?;
     let deadline =
         options.within.and_then(|seconds| Instant::now().checked_add(Duration::from_secs(seconds)));
     let not_reached = || deadline.is_some_and(|end| Instant::now() >= end).then(|| NOT_REACHED.to_owned());
