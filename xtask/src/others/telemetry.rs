@@ -10,7 +10,6 @@ use std::path::Path;
 const EXAMPLE: &str = "examples/telemetry-collector";
 
 pub fn collector(numax: &Path) -> Result<()> {
-    setup::toolchain()?;
     let manifest = format!("--manifest-path={EXAMPLE}/Cargo.toml");
     shell::run(shell::cargo().args(["test", "--locked", &manifest]).env("NUMAX", numax))?;
     let home = tempfile::tempdir()?;

@@ -9,7 +9,6 @@ use std::path::Path;
 pub fn three_nodes(numax: &Path) -> Result<()> {
     let home = tempfile::tempdir()?;
     let collector = Collector::start(home.path())?;
-    setup::toolchain()?;
     let mut a = Node::new(numax, home.path(), "a", &setup::guest(numax, Language::Rust)?)?;
     let mut b = a.sibling("b")?;
     let mut c = a.sibling("c")?;

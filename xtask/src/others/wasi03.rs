@@ -1,6 +1,6 @@
 //! WASI 0.3 components that other people's tools build: Spin's SDK, componentize-py and the library behind `wac`.
 
-use crate::{setup, shell};
+use crate::shell;
 use anyhow::{Context, Result, ensure};
 use numax_harness::Node;
 use serde_json::Value;
@@ -27,7 +27,6 @@ fn target() -> PathBuf {
 
 /// Builds `examples/spin-notes` with cargo, as Spin does, and copies it into `folder` with its policy.
 pub fn spin_notes(folder: &Path) -> Result<PathBuf> {
-    setup::toolchain()?;
     shell::run(cargo("build", "examples/spin-notes").arg("--target=wasm32-wasip2"))?;
     let wasm = folder.join("notes.wasm");
     fs::copy(target().join("wasm32-wasip2/debug/spin_notes.wasm"), &wasm)?;
