@@ -9840,9 +9840,9 @@ pub mod numax {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Runs one SELECT statement, with one parameter for each placeholder. It sees every batch that this node had applied when the
-            /// call began. `invalid` for any other statement, for a result above 10,000 rows or 4 MiB, and when the open turn has written to a
-            /// table that the query reads: commit first. `quota` when it uses up the module's CPU time.
+            /// Runs one SELECT statement, with one parameter for each placeholder. It sees the open turn's writes, and every batch that this
+            /// node had applied when the call began. `invalid` for any other statement, and for a result above 10,000 rows or 4 MiB. `quota`
+            /// when it uses up the module's CPU time.
             #[allow(async_fn_in_trait)]
             pub fn query(
                 statement: &str,
@@ -15274,8 +15274,9 @@ pub mod numax {
             /// Locks names in the whole cluster until the turn ends. The module's turns that lock the same name run one after another, and
             /// each sees all that the earlier ones wrote. It needs `locks = true`, and is not a commit point. A name has 1 to 1,024 bytes.
             ///
-            /// One call takes its names in sorted order. It is `unavailable` after 5 s, and without a majority of the voters. It is `invalid`
-            /// if the turn has already edited a document, or would hold more than 100 locks. A call that fails takes no name.
+            /// One call takes its names in sorted order. It is `unavailable` without a majority of the voters, and after 5 s, or 10 s if a
+            /// name's holder has failed. It is `invalid` if the turn has already edited a document, or would hold more than 100 locks. A call that
+            /// fails takes no name.
             ///
             /// Only `commit`, the response and the end of the call may end a turn that holds such a lock. Any other commit point stops the
             /// guest, unless it has called `rollback`. The commit waits until a majority stores what the turn wrote and read.
