@@ -5,6 +5,7 @@ import * as changes from 'numax:runtime/changes@0.2.0';
 import * as claims from 'numax:runtime/claims@0.2.0';
 import * as cluster from 'numax:runtime/cluster@0.2.0';
 import * as counters from 'numax:runtime/counters@0.2.0';
+import * as database from 'numax:runtime/database@0.2.0';
 import * as docs from 'numax:runtime/docs@0.2.0';
 import * as expiring from 'numax:runtime/expiring@0.2.0';
 import * as info from 'numax:runtime/info@0.2.0';
@@ -36,6 +37,6 @@ let knownVariables;
 export const variables = () => (knownVariables ??= Object.fromEntries(environment.getEnvironment()));
 
 export {
-  blobs, changes, claims, cluster, counters, docs, expiring, info, jobs, lists, live, local, maps,
+  blobs, changes, claims, cluster, counters, database, docs, expiring, info, jobs, lists, live, local, maps,
   messaging, passwords, pnCounters, registers, sets, sql, timers, turn, environment, stdin,
 };

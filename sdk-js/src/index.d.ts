@@ -250,7 +250,7 @@ export interface LiveQuery {
   readonly parameters: readonly SqlParameter[];
 }
 
-/** Read-only queries, in SQLite's dialect, on the tables that the policy declares under `[tables]`. */
+/** Read-only queries, in SQLite's dialect, on the tables that the policy declares under `[tables]` and `[database]`. */
 export interface Sql {
   /**
    * Runs one SELECT statement, with one parameter for each placeholder, and returns one object for each row.
@@ -260,6 +260,8 @@ export interface Sql {
   <Row = Record<string, SqlValue>>(statement: string, ...parameters: SqlParameter[]): Row[];
   /** The same as a tagged template. Each value is bound as a parameter, and never becomes part of the statement. */
   <Row = Record<string, SqlValue>>(statement: TemplateStringsArray, ...parameters: SqlParameter[]): Row[];
+  /** Runs a query, and returns one array for each row, so columns can have the same name. This is also a tagged template. */
+  values<Row extends unknown[] = SqlValue[]>(statement: string | TemplateStringsArray, ...parameters: SqlParameter[]): Row[];
   /** Names a query of at most 1,000 rows for {@link follow}. This is also a tagged template. */
   live(statement: string | TemplateStringsArray, ...parameters: SqlParameter[]): LiveQuery;
   /**
@@ -269,6 +271,89 @@ export interface Sql {
   searchTerms(text: string): string;
 }
 export const sql: Sql;
+
+/** SQLite has refused a statement of {@link database}, which has changed nothing. The message is SQLite's. */
+export class SqliteError extends Error {
+  constructor(message: string, code: string);
+  /** The name of SQLite's result code, as in better-sqlite3: `SQLITE_CONSTRAINT_UNIQUE`, or `SQLITE_ERROR` for a syntax error. */
+  readonly code: string;
+}
+
+/** What a statement has returned and changed. */
+export interface Executed<Row = SqlValue[]> {
+  /** Several columns can have the same name. */
+  columns: string[];
+  /** The rows of a query or of a RETURNING clause, with one value for each column. */
+  rows: Row[];
+  /** How many rows the statement itself has inserted, updated or deleted. */
+  changes: number;
+  /** The id of the last row that the statement has inserted into a table with an INTEGER PRIMARY KEY. */
+  lastId: number | bigint | undefined;
+}
+
+/** The SQLite database that the policy declares under `[database]`. All its drivers share the call's one transaction. */
+export interface Database {
+  /**
+   * Runs one statement, with one parameter for each placeholder: a query, INSERT, UPDATE or DELETE, or one that controls a
+   * transaction or savepoint. Its writes belong to the turn. This is also a tagged template.
+   *
+   * It throws a {@link SqliteError} if SQLite refuses the statement. A write that does not merge is `unavailable` without a
+   * majority, and a change of the schema is `invalid`.
+   */
+  execute<Row extends unknown[] = SqlValue[]>(statement: string | TemplateStringsArray, ...parameters: SqlParameter[]): Executed<Row>;
+  /** A binding for `drizzle-orm/d1`: `drizzle(database.d1())`. Top-level code can create it. */
+  d1(): D1Binding;
+  /** A connection for Kysely: `new SqliteDialect({ database: database.sqlite() })`. Top-level code can create it. */
+  sqlite(): SqliteConnection;
+}
+export const database: Database;
+
+/** The part of Cloudflare's D1 API that Drizzle uses. Unlike D1, it also runs BEGIN and savepoints. */
+export interface D1Binding {
+  prepare(statement: string): D1Statement;
+  /** Runs all statements or none. In its rows, the earlier columns of a repeated name get their position as a suffix, as in `id:0`. */
+  batch<Row = Record<string, SqlValue>>(statements: D1Statement[]): Promise<D1Outcome<Row>[]>;
+}
+
+/** Of two columns with one name, a row that is an object has the later one. `raw` returns both. */
+export interface D1Statement {
+  /** A copy with these parameters. */
+  bind(...parameters: SqlParameter[]): D1Statement;
+  all<Row = Record<string, SqlValue>>(): Promise<D1Outcome<Row>>;
+  /** The same as `all`. */
+  run<Row = Record<string, SqlValue>>(): Promise<D1Outcome<Row>>;
+  /** The first row, or one of its columns; null without a row. */
+  first<T = Record<string, SqlValue>>(column?: string): Promise<T | null>;
+  /** One array for each row. With `columnNames`, an array of the names comes first. */
+  raw<Row = SqlValue[]>(options?: { columnNames?: boolean }): Promise<Row[]>;
+}
+
+export interface D1Outcome<Row = Record<string, SqlValue>> {
+  success: true;
+  results: Row[];
+  /** `last_row_id` is 0 if the statement has inserted no row with an id. */
+  meta: { changes: number; last_row_id: number | bigint };
+}
+
+/** The part of better-sqlite3's `Database` that Kysely uses. */
+export interface SqliteConnection {
+  /** An error in the statement shows when it runs. */
+  prepare(statement: string): SqliteStatement;
+  /** Does nothing. */
+  close(): void;
+}
+
+/** Parameters come as arguments, or in an array. Of two columns with one name, a row has the later one, as in better-sqlite3. */
+export interface SqliteStatement {
+  /** Whether the statement is a query, or has a RETURNING clause. */
+  readonly reader: boolean;
+  all(...parameters: unknown[]): Record<string, SqlValue>[];
+  get(...parameters: unknown[]): Record<string, SqlValue> | undefined;
+  /** Reads the whole result first. */
+  iterate(...parameters: unknown[]): IterableIterator<Record<string, SqlValue>>;
+  /** `lastInsertRowid` is 0 if the statement has inserted no row with an id. */
+  run(...parameters: unknown[]): { changes: number; lastInsertRowid: number | bigint };
+}
 
 /**
  * A value and counters that disappear by themselves. The value and the counters of one key are independent.

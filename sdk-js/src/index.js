@@ -3,6 +3,8 @@
 export { blob, blobs } from './blobs.js';
 export { claims } from './claims.js';
 export { args, stdin } from './command.js';
+export { database } from './database.js';
+export { SqliteError } from './database/execute.js';
 export { HttpError, NumaxError } from './errors.js';
 export { expiring } from './expiring.js';
 export { counter, counters, doc, docs, list, lists, local, map, maps } from './families.js';

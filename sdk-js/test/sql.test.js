@@ -51,6 +51,12 @@ test('a row loses no column', () => {
   assert.throws(() => sql('SELECT 1 AS id, 2 AS id'), { code: 'invalid', message: /two columns named "id"/ });
 });
 
+test('rows by position keep columns of one name', () => {
+  node({}, { tables });
+  assert.deepEqual(sql.values('SELECT 1 AS id, ? AS id, NULL, ?', 'a', 2n ** 53n), [[1, 'a', null, 2n ** 53n]]);
+  assert.deepEqual(sql.values`SELECT id FROM notes WHERE id = ${'a'}`, []);
+});
+
 test('large integers in JSON stay exact', () => {
   node({}, { tables: { users: { registers: 'user:*', columns: { n: 'integer' } } } });
   register('user:a').set('{"n":9007199254740993}');

@@ -25,7 +25,7 @@ test('the types describe every method', () => {
   const described = {
     Counter: counter('a'), PnCounter: pnCounter('a'), Register: register('a'), SharedMap: map('a'), SharedSet: set('a'), SharedList: list('a'),
     Doc: doc('a'), Part: doc('a').text(), Local: local, Keys: docs(), Entries: registers(), Tallies: counters(),
-    Expiring: numax.expiring('a'), SharedBlob: numax.blob('a'), Blobs: numax.blobs(),
+    Expiring: numax.expiring('a'), SharedBlob: numax.blob('a'), Blobs: numax.blobs(), Database: numax.database,
   };
   for (const [name, value] of Object.entries(described)) assert.deepEqual([...new Set(members(name))].sort(), real(value), name);
 });

@@ -99,9 +99,11 @@ async function bundle({ entry, sdk }, exports) {
   const registered = readdirSync(join(sdk, 'on')).map((file) => parse(file).name).filter((name) => used(`on/${name}.js`));
   const handlers = Object.fromEntries(registered.map((name) => [`${name}Handler`, `handlers.handler(${name}.handler)`]));
   if (has('default')) Object.assign(handlers, { incomingHandler: 'http.http(module)', requestHandler: 'http.oneCall(module)' });
-  // Code that passes the SDK's namespace around keeps all of its files. Older nodes refuse a module that imports `jobs`.
-  const namesQueue = (path) => !isOurs(path) && existsSync(path) && /\bqueue\b/.test(readFileSync(path, 'utf8'));
-  const hasQueues = used('jobs.js') && Object.keys(first.inputs).some((path) => namesQueue(resolve(dirname(entry), path)));
+  // Code that passes the SDK's namespace around keeps all of its files. Older nodes refuse a module that imports `jobs` or `database`.
+  const inputs = Object.keys(first.inputs).map((path) => resolve(dirname(entry), path));
+  const isNamed = (word) => inputs.some((path) => !isOurs(path) && existsSync(path) && word.test(readFileSync(path, 'utf8')));
+  const hasQueues = used('jobs.js') && isNamed(/\bqueue\b/);
+  const hasDatabase = used('database.js') && isNamed(/\bdatabase\b/);
   if (hasQueues) handlers.jobHandler = 'handlers.job(jobs)';
   if (has('run')) handlers.run = 'handlers.run(module)';
   if (registered.length > 0 || has('init') || has('shutdown')) {
@@ -163,7 +165,8 @@ async function bundle({ entry, sdk }, exports) {
   const text = (end) => result.outputFiles.find(({ path }) => path.endsWith(end)).text;
   const output = Object.entries(result.metafile.outputs).find(([path]) => path.endsWith('.js'))[1];
   const sources = Object.keys(result.metafile.inputs).map((path) => resolve(dirname(entry), path));
-  const imports = [...features, ...output.imports.map(({ path }) => path).filter((path) => hasQueues || !path.startsWith('numax:runtime/jobs@'))];
+  const isWanted = (path) => (hasQueues || !path.startsWith('numax:runtime/jobs@')) && (hasDatabase || !path.startsWith('numax:runtime/database@'));
+  const imports = [...features, ...output.imports.map(({ path }) => path).filter(isWanted)];
   const bundled = { code: text('.js'), map: new SourceMap(JSON.parse(text('.map'))) };
   const { code: script, map } = hasAsyncContext ? await trackAwaits(bundled) : bundled;
   return {

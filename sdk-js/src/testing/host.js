@@ -21,6 +21,7 @@ export const changes = remote('changes');
 export const claims = remote('claims');
 export const cluster = remote('cluster');
 export const counters = remote('counters');
+export const database = remote('database');
 export const docs = remote('docs');
 export const expiring = remote('expiring');
 export const info = remote('info');

@@ -70,8 +70,25 @@ fn following_values_and_using_claims_imports_no_other_data_interface() {
     build(&dir, BuildOptions { out: Some(wasm.clone()), quiet: true, ..BuildOptions::default() }).unwrap();
     let imports = surface(&wasm).imports;
     let is_imported = |name: &&str| imports.contains(&format!("numax:runtime/{name}@0.2.0"));
-    let found = Vec::from_iter(["sql", "expiring", "claims", "blobs"].into_iter().filter(is_imported));
+    let found =
+        Vec::from_iter(["sql", "database", "expiring", "claims", "blobs"].into_iter().filter(is_imported));
     assert_eq!(found, ["claims"]);
+}
+
+#[test]
+fn a_module_that_keeps_the_whole_sdk_imports_the_database_only_if_it_names_it() {
+    if !node() {
+        return;
+    }
+    for (name, is_imported) in [("counter", false), ("database", true)] {
+        let main = format!(
+            "import * as sdk from '@numax/sdk';\nexport const run = () => console.log(sdk, sdk.{name});\n"
+        );
+        let dir = project("js-database", &[("main.js", &main), ("policy.toml", "version = 1\n")]);
+        let built = build(&dir, BuildOptions { quiet: true, ..BuildOptions::default() }).unwrap();
+        let imports = surface(&built.wasm).imports;
+        assert_eq!(imports.iter().any(|i| i.starts_with("numax:runtime/database@")), is_imported, "{name}");
+    }
 }
 
 #[test]
