@@ -33,13 +33,15 @@ pub enum BuildError {
         /// Those that there are.
         langs: String,
     },
-    /// A template exists in one language, and another was asked for.
-    #[error("the template `{template}` needs --lang {lang}; the guide \"Add login\" covers other languages")]
+    /// A template does not exist in the language that was asked for.
+    #[error("the template `{template}` needs --lang {langs}; {guide} covers other languages")]
     TemplateLanguage {
         /// Its name.
         template: &'static str,
-        /// Its language, as `--lang` names it.
-        lang: &'static str,
+        /// Its languages, as `--lang` names them.
+        langs: String,
+        /// The page of the documentation that has the others.
+        guide: &'static str,
     },
     /// A folder is to become a project in one language, and holds one in another.
     #[error("{} already holds a project in {there}: omit --lang to add its missing files, or choose another folder", dir.display())]

@@ -17,7 +17,7 @@ include!(concat!(env!("OUT_DIR"), "/templates.rs"));
 const ONLY: &str = " %% ";
 
 /// What a module does, as `--template` names it: the first is the usual one.
-pub const KINDS: [&str; 4] = ["http", "reactive", "command", LOGIN];
+pub const KINDS: [&str; 5] = ["http", "reactive", "command", LOGIN, SQL];
 
 /// The template with Better Auth. It exists only in TypeScript.
 const LOGIN: &str = "login";
@@ -33,6 +33,23 @@ const LOGIN_EXAMPLE: &Files = login_example!(
     "src/main.ts" "src/auth.ts" "src/mail.ts" "main.test.ts" "tables.ts" "load.js" "public/index.html" "package.json"
     "policy.toml"
 );
+
+/// The template with a database and an ORM.
+const SQL: &str = "sql";
+
+/// The languages of the template `sql`. Each has its own files, and where they go.
+const SQL_VARIANTS: &[(&str, &Files)] = &[(
+    "ts",
+    &[
+        ("sql/ts/main.ts", "main.ts"),
+        ("sql/ts/main.test.ts", "main.test.ts"),
+        ("sql/ts/schema.ts", "schema.ts"),
+        ("sql/ts/schema.sql", "schema.sql"),
+        ("sql/ts/load.js", "load.js"),
+        ("sql/ts/package.json", "package.json"),
+        ("js/tsconfig.json", "tsconfig.json"),
+    ],
+)];
 
 /// The languages, as `--lang` names them.
 pub const LANGS: [&str; 5] = ["rust", "go", "js", "ts", "python"];
@@ -62,21 +79,22 @@ pub fn new(dir: &Path, lang: Option<&str>, kind: &str) -> Result<Made, BuildErro
     let there = detect(dir).ok();
     let lang = match (lang, there) {
         (Some(lang), _) => lang,
-        (None, None | Some(Language::JavaScript)) if kind == LOGIN => "ts",
+        (None, None | Some(Language::JavaScript)) if kind == LOGIN || kind == SQL => "ts",
         (None, Some(Language::JavaScript)) if dir.join("main.ts").is_file() => "ts",
         (None, Some(language)) => word(language),
         (None, None) => return Err(BuildError::NoLanguage { langs: LANGS.join(", ") }),
     };
-    if kind == LOGIN && lang != "ts" {
-        return Err(BuildError::TemplateLanguage { template: LOGIN, lang: "ts" });
-    }
+    let files = match kind {
+        LOGIN => login_files(lang)?,
+        SQL => sql_files(lang)?,
+        _ => files(lang, kind),
+    };
     let language = language(lang);
     if let Some(there) = there.filter(|there| *there != language) {
         return Err(BuildError::OtherLanguage { dir: dir.to_path_buf(), there: there.name() });
     }
     fs::create_dir_all(dir).map_err(BuildError::io("create", dir))?;
 
-    let files = if kind == LOGIN { login_files() } else { files(lang, kind) };
     let mut written = Vec::new();
     let mut kept = Vec::new();
     for (from, to) in files {
@@ -168,7 +186,11 @@ fn files(lang: &str, kind: &str) -> Vec<(String, String)> {
 }
 
 /// The same for the template `login`.
-fn login_files() -> Vec<(String, String)> {
+fn login_files(lang: &str) -> Result<Vec<(String, String)>, BuildError> {
+    if lang != "ts" {
+        let guide = "the guide \"Add login\"";
+        return Err(BuildError::TemplateLanguage { template: LOGIN, langs: "ts".to_owned(), guide });
+    }
     let example = LOGIN_EXAMPLE.iter().map(|(from, _)| (*from, from.trim_start_matches("login/")));
     let others = [
         ("js/tsconfig.json", "tsconfig.json"),
@@ -176,7 +198,23 @@ fn login_files() -> Vec<(String, String)> {
         ("login/README.md", "README.md"),
         ("shared/gitignore", ".gitignore"),
     ];
-    example.chain(others).map(|(from, to)| (from.to_owned(), to.to_owned())).collect()
+    Ok(example.chain(others).map(|(from, to)| (from.to_owned(), to.to_owned())).collect())
+}
+
+/// The same for the template `sql`.
+fn sql_files(lang: &str) -> Result<Vec<(String, String)>, BuildError> {
+    let Some((_, own)) = SQL_VARIANTS.iter().find(|(name, _)| *name == lang) else {
+        let langs: Vec<&str> = SQL_VARIANTS.iter().map(|(name, _)| *name).collect();
+        let guide = "the guide to the database";
+        return Err(BuildError::TemplateLanguage { template: SQL, langs: langs.join(" or "), guide });
+    };
+    let shared = [
+        ("sql/policy.toml", "policy.toml"),
+        ("shared/numax.toml", "numax.toml"),
+        ("shared/README.md", "README.md"),
+        ("shared/gitignore", ".gitignore"),
+    ];
+    Ok(own.iter().copied().chain(shared).map(|(from, to)| (from.to_owned(), to.to_owned())).collect())
 }
 
 /// Whether a template belongs to the module that comes with it: who has a module of their own has no use for it.

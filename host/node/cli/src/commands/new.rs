@@ -19,7 +19,7 @@ pub(crate) struct NewArgs {
     /// Programming language; detected if the directory already contains a project
     #[arg(long, value_parser = LANGS)]
     lang: Option<String>,
-    /// Kind of module: one that serves HTTP, handles timers and changes, runs once, or has a login
+    /// Kind of module: one that serves HTTP, handles timers and changes, runs once, has a login, or uses SQL
     #[arg(long, value_parser = KINDS, default_value = KINDS[0])]
     template: String,
     /// Start the first build, which downloads tools, in the background [default: true on a terminal]

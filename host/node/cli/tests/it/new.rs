@@ -174,6 +174,7 @@ fn names_and_languages_that_cannot_be_say_what_can() {
         ("new shop --lang cobol", "python"),
         ("new shop --lang go --template x", "reactive"),
         ("new shop --lang go --template login", "the template `login` needs --lang ts"),
+        ("new shop --lang go --template sql", "the template `sql` needs --lang ts"),
     ] {
         numax(folder.path(), line).expect(2, &[words]);
     }
