@@ -12,6 +12,7 @@ mod guide;
 mod login;
 mod managed;
 mod nginx;
+mod orms;
 mod prometheus;
 mod registry;
 mod schemathesis;
@@ -70,6 +71,7 @@ type GuestCase = (&'static str, &'static [Tool], fn(&Path) -> Result<()>);
 const GUESTS: &[GuestCase] = &[
     ("browser", browser::TOOLS, browser::example_apps),
     ("login", login::TOOLS, login::libraries),
+    ("drizzle_and_kysely", &[], orms::drizzle_and_kysely),
     ("legacy_c", &[("clang", "clang"), ("wasm-ld", "lld")], guests::legacy_c),
     ("other_hosts", &[], guests::other_hosts),
     ("wasi_03", &[], wasi03::guests_of_other_tools),
