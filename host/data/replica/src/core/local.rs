@@ -226,6 +226,7 @@ impl Core {
                     }
                     Takes::Exactly(dots, _) if all(&rows, kind, &name)?.0 != dots => return Ok(None),
                     Takes::Exactly(dots, at) => (dots, at),
+                    Takes::AllEarly => (all(&rows, kind, &name)?.0, Hlc::from_u64(hlc.as_u64() / 2)),
                     Takes::All | Takes::Seen(_) => {
                         let (takes, last) = all(&rows, kind, &name)?;
                         (takes, hlc.after(last))

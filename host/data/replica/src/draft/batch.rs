@@ -72,6 +72,8 @@ pub(crate) enum Takes {
     Seen(Vec<Dot>),
     /// Everything that is there when the batch is committed.
     All,
+    /// The same, but the new write gets half of the batch's time. So it loses to any concurrent write of another kind.
+    AllEarly,
     /// None; and if there are some by then, nothing is written either.
     Default,
     /// These, and the write of this process. Unless that write is among these, its [`amount`] is added to the new one.

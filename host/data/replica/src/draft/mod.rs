@@ -20,6 +20,7 @@ mod proposals;
 mod restore;
 mod rich;
 mod rows;
+mod saved;
 mod text;
 mod uploads;
 mod usage;
@@ -40,6 +41,7 @@ pub(crate) use batch::{LocalOp, RowWrite, Takes, What, amount};
 pub use list::{ListPage, Place};
 pub use page::Page;
 pub use rich::read_content;
+pub use saved::SavedMap;
 use usage::{Cost, Usage};
 pub use written::WriteMark;
 

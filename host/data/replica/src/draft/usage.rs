@@ -68,7 +68,7 @@ impl Cost {
         let dots = match &write.takes {
             Takes::Seen(dots) | Takes::Exactly(dots, _) => dots.len(),
             // There is one nearly always; the committer counts again.
-            Takes::All => 1,
+            Takes::All | Takes::AllEarly => 1,
             Takes::Default => 0,
             Takes::Adding(dots) => dots.len() + 1,
         };

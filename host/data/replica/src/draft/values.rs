@@ -68,6 +68,19 @@ impl Draft {
         self.row_set_default(Kind::Map, key, field, value)
     }
 
+    /// Writes a field with half of the batch's time. It gives way to a concurrent [`Draft::map_set`]. Among such writes, the later
+    /// batch wins in all its fields.
+    ///
+    /// # Errors
+    /// See [`DraftError`].
+    pub fn map_set_early(&mut self, key: &Key, field: &[u8], value: Bytes) -> Result<(), DraftError> {
+        self.map_set(key, field, value)?;
+        if let Some(write) = self.values.get_mut(&(Kind::Map, key.clone())).and_then(|it| it.get_mut(field)) {
+            write.takes = super::Takes::AllEarly;
+        }
+        Ok(())
+    }
+
     /// A field's value; none when it was never written or is removed.
     ///
     /// # Errors
