@@ -9,7 +9,7 @@ use bytes::Bytes;
 use numax_crdt::{Key, NodeId};
 use numax_policy::Policy;
 use numax_replica::{Draft, Replica, ReplicaConfig};
-use numax_sql::{Database, Error, Query, Value};
+use numax_sql::{Database, Error, Layout, Query, Value};
 use numax_store::{MemDisk, MemGenerations};
 use tempfile::TempDir;
 
@@ -67,7 +67,7 @@ fn fixture() -> Fixture {
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     runtime.block_on(replica.commit(draft.take())).unwrap();
     let policy = Policy::parse(POLICY, "policy.toml").unwrap();
-    let database = Database::open(&replica, folder.path(), policy.tables()).unwrap();
+    let database = Database::open(&replica, folder.path(), Layout::of(&policy).unwrap()).unwrap();
     runtime.block_on(database.ready()).unwrap();
     runtime.block_on(database.close());
     let expected = probe(&database);

@@ -4,7 +4,7 @@ use anyhow::Result;
 use numax_crdt::{Key, NodeId};
 use numax_policy::Policy;
 use numax_replica::{Draft, DraftError, Replica, ReplicaConfig};
-use numax_sql::Database;
+use numax_sql::{Database, Layout};
 use std::path::{Path, PathBuf};
 
 /// The same at every size, so that a page of 20 is full from 10,000 articles on.
@@ -31,7 +31,7 @@ pub fn sql_folder(home: &Path) -> PathBuf {
 
 pub async fn open_tables(replica: &Replica, home: &Path) -> Result<Database> {
     let database =
-        Database::open(replica, &sql_folder(home), Policy::parse(POLICY, "policy.toml")?.tables())?;
+        Database::open(replica, &sql_folder(home), Layout::of(&Policy::parse(POLICY, "policy.toml")?)?)?;
     database.ready().await?;
     Ok(database)
 }

@@ -9758,8 +9758,8 @@ pub mod numax {
                 }
             }
         }
-        /// Read-only SQL, in SQLite's dialect, on the tables that the module's policy declares under `[tables]`. Each node derives the tables
-        /// from its merged values. To change a row, write the value that it comes from.
+        /// Read-only SQL, in SQLite's dialect, on the tables that the module's policy declares under `[tables]` and `[database]`. Each node
+        /// derives the tables from its merged values.
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod sql {
             #[used]
@@ -10691,6 +10691,977 @@ pub mod numax {
                         _ => _rt::invalid_enum_discriminant(),
                     };
                     result21
+                }
+            }
+        }
+        /// The SQLite database that the module's policy declares under `[database]`. Turns that write behave as if they ran one after another
+        /// on one SQLite file, except for the tables and columns that `merge` lists.
+        #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+        pub mod database {
+            #[used]
+            #[doc(hidden)]
+            static __FORCE_SECTION_REF: fn() = super::super::super::__link_custom_section_describing_imports;
+            use super::super::super::_rt;
+            pub type Error = super::super::super::numax::runtime::common::Error;
+            pub type Value = super::super::super::numax::runtime::sql::Value;
+            /// The rows of a result, by position.
+            #[derive(Clone)]
+            pub enum Cells {
+                /// One list for each row, with one value for each column.
+                Values(_rt::Vec<_rt::Vec<Value>>),
+                /// The same as a JSON array of arrays. A real has a fraction or an exponent, and an integer has neither.
+                Json(_rt::String),
+            }
+            impl ::core::fmt::Debug for Cells {
+                fn fmt(
+                    &self,
+                    f: &mut ::core::fmt::Formatter<'_>,
+                ) -> ::core::fmt::Result {
+                    match self {
+                        Cells::Values(e) => {
+                            f.debug_tuple("Cells::Values").field(e).finish()
+                        }
+                        Cells::Json(e) => f.debug_tuple("Cells::Json").field(e).finish(),
+                    }
+                }
+            }
+            /// What a statement has returned and changed.
+            #[derive(Clone)]
+            pub struct Changed {
+                /// The names of the columns. Several can have the same name.
+                pub columns: _rt::Vec<_rt::String>,
+                /// The declared type of each column, as the schema writes it. It is empty for an expression.
+                pub types: _rt::Vec<_rt::String>,
+                /// The rows of a query, or of a RETURNING clause.
+                pub rows: Cells,
+                /// How many rows the statement itself has inserted, updated or deleted.
+                pub changes: u64,
+                /// The id of the last row that the statement has inserted into a table with an INTEGER PRIMARY KEY.
+                pub last_id: ::core::option::Option<i64>,
+            }
+            impl ::core::fmt::Debug for Changed {
+                fn fmt(
+                    &self,
+                    f: &mut ::core::fmt::Formatter<'_>,
+                ) -> ::core::fmt::Result {
+                    f.debug_struct("Changed")
+                        .field("columns", &self.columns)
+                        .field("types", &self.types)
+                        .field("rows", &self.rows)
+                        .field("changes", &self.changes)
+                        .field("last-id", &self.last_id)
+                        .finish()
+                }
+            }
+            /// An error of SQLite, such as a violated constraint or an unknown column. The statement has changed nothing.
+            #[derive(Clone)]
+            pub struct Failure {
+                /// SQLite's extended result code, such as 2067 for a violated UNIQUE constraint.
+                pub code: u32,
+                /// SQLite's message.
+                pub message: _rt::String,
+            }
+            impl ::core::fmt::Debug for Failure {
+                fn fmt(
+                    &self,
+                    f: &mut ::core::fmt::Formatter<'_>,
+                ) -> ::core::fmt::Result {
+                    f.debug_struct("Failure")
+                        .field("code", &self.code)
+                        .field("message", &self.message)
+                        .finish()
+                }
+            }
+            /// How a statement has ended.
+            #[derive(Clone)]
+            pub enum Outcome {
+                /// It has succeeded.
+                Done(Changed),
+                /// SQLite has refused it.
+                Failed(Failure),
+            }
+            impl ::core::fmt::Debug for Outcome {
+                fn fmt(
+                    &self,
+                    f: &mut ::core::fmt::Formatter<'_>,
+                ) -> ::core::fmt::Result {
+                    match self {
+                        Outcome::Done(e) => {
+                            f.debug_tuple("Outcome::Done").field(e).finish()
+                        }
+                        Outcome::Failed(e) => {
+                            f.debug_tuple("Outcome::Failed").field(e).finish()
+                        }
+                    }
+                }
+            }
+            #[allow(unused_unsafe, clippy::all)]
+            /// Runs one statement, with one parameter for each placeholder: a query, INSERT, UPDATE or DELETE, or one that controls a
+            /// transaction or savepoint. Its writes belong to the turn. The rows are always `values`.
+            ///
+            /// A write that does not merge takes the database's cluster lock until the turn ends, and is `unavailable` without a majority. If an
+            /// earlier query of the call is out of date by then, the node starts the request or job again. A commit point inside a transaction that
+            /// has written stops the guest. A statement that would change the schema is `invalid`.
+            #[allow(async_fn_in_trait)]
+            pub fn execute(
+                statement: &str,
+                parameters: &[Value],
+            ) -> ::core::result::Result<Outcome, Error> {
+                unsafe {
+                    #[repr(align(8))]
+                    struct RetArea(
+                        [::core::mem::MaybeUninit<
+                            u8,
+                        >; 48 + 6 * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let mut ret_area = RetArea(
+                        [::core::mem::MaybeUninit::uninit(); 48
+                            + 6 * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let vec0 = statement;
+                    let ptr0 = vec0.as_ptr().cast::<u8>();
+                    let len0 = vec0.len();
+                    let vec4 = parameters;
+                    let len4 = vec4.len();
+                    let layout4 = _rt::alloc::Layout::from_size_align(
+                            vec4.len() * (8 + 2 * ::core::mem::size_of::<*const u8>()),
+                            8,
+                        )
+                        .unwrap();
+                    let (result4, _cleanup4) = ::numax::rt::Cleanup::new(layout4);
+                    for (i, e) in vec4.into_iter().enumerate() {
+                        let base = result4
+                            .add(i * (8 + 2 * ::core::mem::size_of::<*const u8>()));
+                        {
+                            use super::super::super::numax::runtime::sql::Value as V3;
+                            match e {
+                                V3::Null => {
+                                    *base.add(0).cast::<u8>() = (0i32) as u8;
+                                }
+                                V3::Integer(e) => {
+                                    *base.add(0).cast::<u8>() = (1i32) as u8;
+                                    *base.add(8).cast::<i64>() = _rt::as_i64(e);
+                                }
+                                V3::Real(e) => {
+                                    *base.add(0).cast::<u8>() = (2i32) as u8;
+                                    *base.add(8).cast::<f64>() = _rt::as_f64(e);
+                                }
+                                V3::Text(e) => {
+                                    *base.add(0).cast::<u8>() = (3i32) as u8;
+                                    let vec1 = e;
+                                    let ptr1 = vec1.as_ptr().cast::<u8>();
+                                    let len1 = vec1.len();
+                                    *base
+                                        .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                        .cast::<usize>() = len1;
+                                    *base.add(8).cast::<*mut u8>() = ptr1.cast_mut();
+                                }
+                                V3::Blob(e) => {
+                                    *base.add(0).cast::<u8>() = (4i32) as u8;
+                                    let vec2 = e;
+                                    let ptr2 = vec2.as_ptr().cast::<u8>();
+                                    let len2 = vec2.len();
+                                    *base
+                                        .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                        .cast::<usize>() = len2;
+                                    *base.add(8).cast::<*mut u8>() = ptr2.cast_mut();
+                                }
+                            }
+                        }
+                    }
+                    let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
+                    #[cfg(target_arch = "wasm32")]
+                    #[link(wasm_import_module = "numax:runtime/database@0.2.0")]
+                    unsafe extern "C" {
+                        #[link_name = "execute"]
+                        fn wit_import6(
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                        );
+                    }
+                    #[cfg(not(target_arch = "wasm32"))]
+                    unsafe extern "C" fn wit_import6(
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                    ) {
+                        unreachable!()
+                    }
+                    wit_import6(ptr0.cast_mut(), len0, result4, len4, ptr5);
+                    let l7 = i32::from(*ptr5.add(0).cast::<u8>());
+                    let result64 = match l7 {
+                        0 => {
+                            let e = {
+                                let l8 = i32::from(*ptr5.add(8).cast::<u8>());
+                                let v49 = match l8 {
+                                    0 => {
+                                        let e49 = {
+                                            let l9 = *ptr5.add(16).cast::<*mut u8>();
+                                            let l10 = *ptr5
+                                                .add(16 + 1 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let base14 = l9;
+                                            let len14 = l10;
+                                            let mut result14 = _rt::Vec::with_capacity(len14);
+                                            for i in 0..len14 {
+                                                let base = base14
+                                                    .add(i * (2 * ::core::mem::size_of::<*const u8>()));
+                                                let e14 = {
+                                                    let l11 = *base.add(0).cast::<*mut u8>();
+                                                    let l12 = *base
+                                                        .add(::core::mem::size_of::<*const u8>())
+                                                        .cast::<usize>();
+                                                    let len13 = l12;
+                                                    let bytes13 = _rt::Vec::from_raw_parts(
+                                                        l11.cast(),
+                                                        len13,
+                                                        len13,
+                                                    );
+                                                    _rt::string_lift(bytes13)
+                                                };
+                                                result14.push(e14);
+                                            }
+                                            _rt::cabi_dealloc(
+                                                base14,
+                                                len14 * (2 * ::core::mem::size_of::<*const u8>()),
+                                                ::core::mem::size_of::<*const u8>(),
+                                            );
+                                            let l15 = *ptr5
+                                                .add(16 + 2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l16 = *ptr5
+                                                .add(16 + 3 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let base20 = l15;
+                                            let len20 = l16;
+                                            let mut result20 = _rt::Vec::with_capacity(len20);
+                                            for i in 0..len20 {
+                                                let base = base20
+                                                    .add(i * (2 * ::core::mem::size_of::<*const u8>()));
+                                                let e20 = {
+                                                    let l17 = *base.add(0).cast::<*mut u8>();
+                                                    let l18 = *base
+                                                        .add(::core::mem::size_of::<*const u8>())
+                                                        .cast::<usize>();
+                                                    let len19 = l18;
+                                                    let bytes19 = _rt::Vec::from_raw_parts(
+                                                        l17.cast(),
+                                                        len19,
+                                                        len19,
+                                                    );
+                                                    _rt::string_lift(bytes19)
+                                                };
+                                                result20.push(e20);
+                                            }
+                                            _rt::cabi_dealloc(
+                                                base20,
+                                                len20 * (2 * ::core::mem::size_of::<*const u8>()),
+                                                ::core::mem::size_of::<*const u8>(),
+                                            );
+                                            let l21 = i32::from(
+                                                *ptr5
+                                                    .add(16 + 4 * ::core::mem::size_of::<*const u8>())
+                                                    .cast::<u8>(),
+                                            );
+                                            let v41 = match l21 {
+                                                0 => {
+                                                    let e41 = {
+                                                        let l22 = *ptr5
+                                                            .add(16 + 5 * ::core::mem::size_of::<*const u8>())
+                                                            .cast::<*mut u8>();
+                                                        let l23 = *ptr5
+                                                            .add(16 + 6 * ::core::mem::size_of::<*const u8>())
+                                                            .cast::<usize>();
+                                                        let base37 = l22;
+                                                        let len37 = l23;
+                                                        let mut result37 = _rt::Vec::with_capacity(len37);
+                                                        for i in 0..len37 {
+                                                            let base = base37
+                                                                .add(i * (2 * ::core::mem::size_of::<*const u8>()));
+                                                            let e37 = {
+                                                                let l24 = *base.add(0).cast::<*mut u8>();
+                                                                let l25 = *base
+                                                                    .add(::core::mem::size_of::<*const u8>())
+                                                                    .cast::<usize>();
+                                                                let base36 = l24;
+                                                                let len36 = l25;
+                                                                let mut result36 = _rt::Vec::with_capacity(len36);
+                                                                for i in 0..len36 {
+                                                                    let base = base36
+                                                                        .add(i * (8 + 2 * ::core::mem::size_of::<*const u8>()));
+                                                                    let e36 = {
+                                                                        let l26 = i32::from(*base.add(0).cast::<u8>());
+                                                                        use super::super::super::numax::runtime::sql::Value as V35;
+                                                                        let v35 = match l26 {
+                                                                            0 => V35::Null,
+                                                                            1 => {
+                                                                                let e35 = {
+                                                                                    let l27 = *base.add(8).cast::<i64>();
+                                                                                    l27
+                                                                                };
+                                                                                V35::Integer(e35)
+                                                                            }
+                                                                            2 => {
+                                                                                let e35 = {
+                                                                                    let l28 = *base.add(8).cast::<f64>();
+                                                                                    l28
+                                                                                };
+                                                                                V35::Real(e35)
+                                                                            }
+                                                                            3 => {
+                                                                                let e35 = {
+                                                                                    let l29 = *base.add(8).cast::<*mut u8>();
+                                                                                    let l30 = *base
+                                                                                        .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                                                                        .cast::<usize>();
+                                                                                    let len31 = l30;
+                                                                                    let bytes31 = _rt::Vec::from_raw_parts(
+                                                                                        l29.cast(),
+                                                                                        len31,
+                                                                                        len31,
+                                                                                    );
+                                                                                    _rt::string_lift(bytes31)
+                                                                                };
+                                                                                V35::Text(e35)
+                                                                            }
+                                                                            n => {
+                                                                                debug_assert_eq!(n, 4, "invalid enum discriminant");
+                                                                                let e35 = {
+                                                                                    let l32 = *base.add(8).cast::<*mut u8>();
+                                                                                    let l33 = *base
+                                                                                        .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                                                                        .cast::<usize>();
+                                                                                    let len34 = l33;
+                                                                                    <_ as From<
+                                                                                        _rt::Vec<_>,
+                                                                                    >>::from(_rt::Vec::from_raw_parts(l32.cast(), len34, len34))
+                                                                                };
+                                                                                V35::Blob(e35)
+                                                                            }
+                                                                        };
+                                                                        v35
+                                                                    };
+                                                                    result36.push(e36);
+                                                                }
+                                                                _rt::cabi_dealloc(
+                                                                    base36,
+                                                                    len36 * (8 + 2 * ::core::mem::size_of::<*const u8>()),
+                                                                    8,
+                                                                );
+                                                                result36
+                                                            };
+                                                            result37.push(e37);
+                                                        }
+                                                        _rt::cabi_dealloc(
+                                                            base37,
+                                                            len37 * (2 * ::core::mem::size_of::<*const u8>()),
+                                                            ::core::mem::size_of::<*const u8>(),
+                                                        );
+                                                        result37
+                                                    };
+                                                    Cells::Values(e41)
+                                                }
+                                                n => {
+                                                    debug_assert_eq!(n, 1, "invalid enum discriminant");
+                                                    let e41 = {
+                                                        let l38 = *ptr5
+                                                            .add(16 + 5 * ::core::mem::size_of::<*const u8>())
+                                                            .cast::<*mut u8>();
+                                                        let l39 = *ptr5
+                                                            .add(16 + 6 * ::core::mem::size_of::<*const u8>())
+                                                            .cast::<usize>();
+                                                        let len40 = l39;
+                                                        let bytes40 = _rt::Vec::from_raw_parts(
+                                                            l38.cast(),
+                                                            len40,
+                                                            len40,
+                                                        );
+                                                        _rt::string_lift(bytes40)
+                                                    };
+                                                    Cells::Json(e41)
+                                                }
+                                            };
+                                            let l42 = *ptr5
+                                                .add(24 + 6 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<i64>();
+                                            let l43 = i32::from(
+                                                *ptr5
+                                                    .add(32 + 6 * ::core::mem::size_of::<*const u8>())
+                                                    .cast::<u8>(),
+                                            );
+                                            Changed {
+                                                columns: result14,
+                                                types: result20,
+                                                rows: v41,
+                                                changes: l42 as u64,
+                                                last_id: match l43 {
+                                                    0 => None,
+                                                    1 => {
+                                                        let e = {
+                                                            let l44 = *ptr5
+                                                                .add(40 + 6 * ::core::mem::size_of::<*const u8>())
+                                                                .cast::<i64>();
+                                                            l44
+                                                        };
+                                                        Some(e)
+                                                    }
+                                                    _ => _rt::invalid_enum_discriminant(),
+                                                },
+                                            }
+                                        };
+                                        Outcome::Done(e49)
+                                    }
+                                    n => {
+                                        debug_assert_eq!(n, 1, "invalid enum discriminant");
+                                        let e49 = {
+                                            let l45 = *ptr5.add(16).cast::<i32>();
+                                            let l46 = *ptr5
+                                                .add(16 + 1 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l47 = *ptr5
+                                                .add(16 + 2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len48 = l47;
+                                            let bytes48 = _rt::Vec::from_raw_parts(
+                                                l46.cast(),
+                                                len48,
+                                                len48,
+                                            );
+                                            Failure {
+                                                code: l45 as u32,
+                                                message: _rt::string_lift(bytes48),
+                                            }
+                                        };
+                                        Outcome::Failed(e49)
+                                    }
+                                };
+                                v49
+                            };
+                            Ok(e)
+                        }
+                        1 => {
+                            let e = {
+                                let l50 = i32::from(*ptr5.add(8).cast::<u8>());
+                                use super::super::super::numax::runtime::common::Error as V63;
+                                let v63 = match l50 {
+                                    0 => {
+                                        let e63 = {
+                                            let l51 = *ptr5
+                                                .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l52 = *ptr5
+                                                .add(8 + 2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len53 = l52;
+                                            let bytes53 = _rt::Vec::from_raw_parts(
+                                                l51.cast(),
+                                                len53,
+                                                len53,
+                                            );
+                                            _rt::string_lift(bytes53)
+                                        };
+                                        V63::Denied(e63)
+                                    }
+                                    1 => {
+                                        let e63 = {
+                                            let l54 = *ptr5
+                                                .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l55 = *ptr5
+                                                .add(8 + 2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len56 = l55;
+                                            let bytes56 = _rt::Vec::from_raw_parts(
+                                                l54.cast(),
+                                                len56,
+                                                len56,
+                                            );
+                                            _rt::string_lift(bytes56)
+                                        };
+                                        V63::Invalid(e63)
+                                    }
+                                    2 => {
+                                        let e63 = {
+                                            let l57 = *ptr5
+                                                .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l58 = *ptr5
+                                                .add(8 + 2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len59 = l58;
+                                            let bytes59 = _rt::Vec::from_raw_parts(
+                                                l57.cast(),
+                                                len59,
+                                                len59,
+                                            );
+                                            _rt::string_lift(bytes59)
+                                        };
+                                        V63::Quota(e63)
+                                    }
+                                    n => {
+                                        debug_assert_eq!(n, 3, "invalid enum discriminant");
+                                        let e63 = {
+                                            let l60 = *ptr5
+                                                .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l61 = *ptr5
+                                                .add(8 + 2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len62 = l61;
+                                            let bytes62 = _rt::Vec::from_raw_parts(
+                                                l60.cast(),
+                                                len62,
+                                                len62,
+                                            );
+                                            _rt::string_lift(bytes62)
+                                        };
+                                        V63::Unavailable(e63)
+                                    }
+                                };
+                                v63
+                            };
+                            Err(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                    };
+                    result64
+                }
+            }
+            #[allow(unused_unsafe, clippy::all)]
+            /// Like `execute`, with the rows as `json` where JSON can hold them exactly. That is faster in interpreted languages.
+            #[allow(async_fn_in_trait)]
+            pub fn execute_packed(
+                statement: &str,
+                parameters: &[Value],
+            ) -> ::core::result::Result<Outcome, Error> {
+                unsafe {
+                    #[repr(align(8))]
+                    struct RetArea(
+                        [::core::mem::MaybeUninit<
+                            u8,
+                        >; 48 + 6 * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let mut ret_area = RetArea(
+                        [::core::mem::MaybeUninit::uninit(); 48
+                            + 6 * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let vec0 = statement;
+                    let ptr0 = vec0.as_ptr().cast::<u8>();
+                    let len0 = vec0.len();
+                    let vec4 = parameters;
+                    let len4 = vec4.len();
+                    let layout4 = _rt::alloc::Layout::from_size_align(
+                            vec4.len() * (8 + 2 * ::core::mem::size_of::<*const u8>()),
+                            8,
+                        )
+                        .unwrap();
+                    let (result4, _cleanup4) = ::numax::rt::Cleanup::new(layout4);
+                    for (i, e) in vec4.into_iter().enumerate() {
+                        let base = result4
+                            .add(i * (8 + 2 * ::core::mem::size_of::<*const u8>()));
+                        {
+                            use super::super::super::numax::runtime::sql::Value as V3;
+                            match e {
+                                V3::Null => {
+                                    *base.add(0).cast::<u8>() = (0i32) as u8;
+                                }
+                                V3::Integer(e) => {
+                                    *base.add(0).cast::<u8>() = (1i32) as u8;
+                                    *base.add(8).cast::<i64>() = _rt::as_i64(e);
+                                }
+                                V3::Real(e) => {
+                                    *base.add(0).cast::<u8>() = (2i32) as u8;
+                                    *base.add(8).cast::<f64>() = _rt::as_f64(e);
+                                }
+                                V3::Text(e) => {
+                                    *base.add(0).cast::<u8>() = (3i32) as u8;
+                                    let vec1 = e;
+                                    let ptr1 = vec1.as_ptr().cast::<u8>();
+                                    let len1 = vec1.len();
+                                    *base
+                                        .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                        .cast::<usize>() = len1;
+                                    *base.add(8).cast::<*mut u8>() = ptr1.cast_mut();
+                                }
+                                V3::Blob(e) => {
+                                    *base.add(0).cast::<u8>() = (4i32) as u8;
+                                    let vec2 = e;
+                                    let ptr2 = vec2.as_ptr().cast::<u8>();
+                                    let len2 = vec2.len();
+                                    *base
+                                        .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                        .cast::<usize>() = len2;
+                                    *base.add(8).cast::<*mut u8>() = ptr2.cast_mut();
+                                }
+                            }
+                        }
+                    }
+                    let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
+                    #[cfg(target_arch = "wasm32")]
+                    #[link(wasm_import_module = "numax:runtime/database@0.2.0")]
+                    unsafe extern "C" {
+                        #[link_name = "execute-packed"]
+                        fn wit_import6(
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                        );
+                    }
+                    #[cfg(not(target_arch = "wasm32"))]
+                    unsafe extern "C" fn wit_import6(
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                    ) {
+                        unreachable!()
+                    }
+                    wit_import6(ptr0.cast_mut(), len0, result4, len4, ptr5);
+                    let l7 = i32::from(*ptr5.add(0).cast::<u8>());
+                    let result64 = match l7 {
+                        0 => {
+                            let e = {
+                                let l8 = i32::from(*ptr5.add(8).cast::<u8>());
+                                let v49 = match l8 {
+                                    0 => {
+                                        let e49 = {
+                                            let l9 = *ptr5.add(16).cast::<*mut u8>();
+                                            let l10 = *ptr5
+                                                .add(16 + 1 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let base14 = l9;
+                                            let len14 = l10;
+                                            let mut result14 = _rt::Vec::with_capacity(len14);
+                                            for i in 0..len14 {
+                                                let base = base14
+                                                    .add(i * (2 * ::core::mem::size_of::<*const u8>()));
+                                                let e14 = {
+                                                    let l11 = *base.add(0).cast::<*mut u8>();
+                                                    let l12 = *base
+                                                        .add(::core::mem::size_of::<*const u8>())
+                                                        .cast::<usize>();
+                                                    let len13 = l12;
+                                                    let bytes13 = _rt::Vec::from_raw_parts(
+                                                        l11.cast(),
+                                                        len13,
+                                                        len13,
+                                                    );
+                                                    _rt::string_lift(bytes13)
+                                                };
+                                                result14.push(e14);
+                                            }
+                                            _rt::cabi_dealloc(
+                                                base14,
+                                                len14 * (2 * ::core::mem::size_of::<*const u8>()),
+                                                ::core::mem::size_of::<*const u8>(),
+                                            );
+                                            let l15 = *ptr5
+                                                .add(16 + 2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l16 = *ptr5
+                                                .add(16 + 3 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let base20 = l15;
+                                            let len20 = l16;
+                                            let mut result20 = _rt::Vec::with_capacity(len20);
+                                            for i in 0..len20 {
+                                                let base = base20
+                                                    .add(i * (2 * ::core::mem::size_of::<*const u8>()));
+                                                let e20 = {
+                                                    let l17 = *base.add(0).cast::<*mut u8>();
+                                                    let l18 = *base
+                                                        .add(::core::mem::size_of::<*const u8>())
+                                                        .cast::<usize>();
+                                                    let len19 = l18;
+                                                    let bytes19 = _rt::Vec::from_raw_parts(
+                                                        l17.cast(),
+                                                        len19,
+                                                        len19,
+                                                    );
+                                                    _rt::string_lift(bytes19)
+                                                };
+                                                result20.push(e20);
+                                            }
+                                            _rt::cabi_dealloc(
+                                                base20,
+                                                len20 * (2 * ::core::mem::size_of::<*const u8>()),
+                                                ::core::mem::size_of::<*const u8>(),
+                                            );
+                                            let l21 = i32::from(
+                                                *ptr5
+                                                    .add(16 + 4 * ::core::mem::size_of::<*const u8>())
+                                                    .cast::<u8>(),
+                                            );
+                                            let v41 = match l21 {
+                                                0 => {
+                                                    let e41 = {
+                                                        let l22 = *ptr5
+                                                            .add(16 + 5 * ::core::mem::size_of::<*const u8>())
+                                                            .cast::<*mut u8>();
+                                                        let l23 = *ptr5
+                                                            .add(16 + 6 * ::core::mem::size_of::<*const u8>())
+                                                            .cast::<usize>();
+                                                        let base37 = l22;
+                                                        let len37 = l23;
+                                                        let mut result37 = _rt::Vec::with_capacity(len37);
+                                                        for i in 0..len37 {
+                                                            let base = base37
+                                                                .add(i * (2 * ::core::mem::size_of::<*const u8>()));
+                                                            let e37 = {
+                                                                let l24 = *base.add(0).cast::<*mut u8>();
+                                                                let l25 = *base
+                                                                    .add(::core::mem::size_of::<*const u8>())
+                                                                    .cast::<usize>();
+                                                                let base36 = l24;
+                                                                let len36 = l25;
+                                                                let mut result36 = _rt::Vec::with_capacity(len36);
+                                                                for i in 0..len36 {
+                                                                    let base = base36
+                                                                        .add(i * (8 + 2 * ::core::mem::size_of::<*const u8>()));
+                                                                    let e36 = {
+                                                                        let l26 = i32::from(*base.add(0).cast::<u8>());
+                                                                        use super::super::super::numax::runtime::sql::Value as V35;
+                                                                        let v35 = match l26 {
+                                                                            0 => V35::Null,
+                                                                            1 => {
+                                                                                let e35 = {
+                                                                                    let l27 = *base.add(8).cast::<i64>();
+                                                                                    l27
+                                                                                };
+                                                                                V35::Integer(e35)
+                                                                            }
+                                                                            2 => {
+                                                                                let e35 = {
+                                                                                    let l28 = *base.add(8).cast::<f64>();
+                                                                                    l28
+                                                                                };
+                                                                                V35::Real(e35)
+                                                                            }
+                                                                            3 => {
+                                                                                let e35 = {
+                                                                                    let l29 = *base.add(8).cast::<*mut u8>();
+                                                                                    let l30 = *base
+                                                                                        .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                                                                        .cast::<usize>();
+                                                                                    let len31 = l30;
+                                                                                    let bytes31 = _rt::Vec::from_raw_parts(
+                                                                                        l29.cast(),
+                                                                                        len31,
+                                                                                        len31,
+                                                                                    );
+                                                                                    _rt::string_lift(bytes31)
+                                                                                };
+                                                                                V35::Text(e35)
+                                                                            }
+                                                                            n => {
+                                                                                debug_assert_eq!(n, 4, "invalid enum discriminant");
+                                                                                let e35 = {
+                                                                                    let l32 = *base.add(8).cast::<*mut u8>();
+                                                                                    let l33 = *base
+                                                                                        .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                                                                        .cast::<usize>();
+                                                                                    let len34 = l33;
+                                                                                    <_ as From<
+                                                                                        _rt::Vec<_>,
+                                                                                    >>::from(_rt::Vec::from_raw_parts(l32.cast(), len34, len34))
+                                                                                };
+                                                                                V35::Blob(e35)
+                                                                            }
+                                                                        };
+                                                                        v35
+                                                                    };
+                                                                    result36.push(e36);
+                                                                }
+                                                                _rt::cabi_dealloc(
+                                                                    base36,
+                                                                    len36 * (8 + 2 * ::core::mem::size_of::<*const u8>()),
+                                                                    8,
+                                                                );
+                                                                result36
+                                                            };
+                                                            result37.push(e37);
+                                                        }
+                                                        _rt::cabi_dealloc(
+                                                            base37,
+                                                            len37 * (2 * ::core::mem::size_of::<*const u8>()),
+                                                            ::core::mem::size_of::<*const u8>(),
+                                                        );
+                                                        result37
+                                                    };
+                                                    Cells::Values(e41)
+                                                }
+                                                n => {
+                                                    debug_assert_eq!(n, 1, "invalid enum discriminant");
+                                                    let e41 = {
+                                                        let l38 = *ptr5
+                                                            .add(16 + 5 * ::core::mem::size_of::<*const u8>())
+                                                            .cast::<*mut u8>();
+                                                        let l39 = *ptr5
+                                                            .add(16 + 6 * ::core::mem::size_of::<*const u8>())
+                                                            .cast::<usize>();
+                                                        let len40 = l39;
+                                                        let bytes40 = _rt::Vec::from_raw_parts(
+                                                            l38.cast(),
+                                                            len40,
+                                                            len40,
+                                                        );
+                                                        _rt::string_lift(bytes40)
+                                                    };
+                                                    Cells::Json(e41)
+                                                }
+                                            };
+                                            let l42 = *ptr5
+                                                .add(24 + 6 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<i64>();
+                                            let l43 = i32::from(
+                                                *ptr5
+                                                    .add(32 + 6 * ::core::mem::size_of::<*const u8>())
+                                                    .cast::<u8>(),
+                                            );
+                                            Changed {
+                                                columns: result14,
+                                                types: result20,
+                                                rows: v41,
+                                                changes: l42 as u64,
+                                                last_id: match l43 {
+                                                    0 => None,
+                                                    1 => {
+                                                        let e = {
+                                                            let l44 = *ptr5
+                                                                .add(40 + 6 * ::core::mem::size_of::<*const u8>())
+                                                                .cast::<i64>();
+                                                            l44
+                                                        };
+                                                        Some(e)
+                                                    }
+                                                    _ => _rt::invalid_enum_discriminant(),
+                                                },
+                                            }
+                                        };
+                                        Outcome::Done(e49)
+                                    }
+                                    n => {
+                                        debug_assert_eq!(n, 1, "invalid enum discriminant");
+                                        let e49 = {
+                                            let l45 = *ptr5.add(16).cast::<i32>();
+                                            let l46 = *ptr5
+                                                .add(16 + 1 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l47 = *ptr5
+                                                .add(16 + 2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len48 = l47;
+                                            let bytes48 = _rt::Vec::from_raw_parts(
+                                                l46.cast(),
+                                                len48,
+                                                len48,
+                                            );
+                                            Failure {
+                                                code: l45 as u32,
+                                                message: _rt::string_lift(bytes48),
+                                            }
+                                        };
+                                        Outcome::Failed(e49)
+                                    }
+                                };
+                                v49
+                            };
+                            Ok(e)
+                        }
+                        1 => {
+                            let e = {
+                                let l50 = i32::from(*ptr5.add(8).cast::<u8>());
+                                use super::super::super::numax::runtime::common::Error as V63;
+                                let v63 = match l50 {
+                                    0 => {
+                                        let e63 = {
+                                            let l51 = *ptr5
+                                                .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l52 = *ptr5
+                                                .add(8 + 2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len53 = l52;
+                                            let bytes53 = _rt::Vec::from_raw_parts(
+                                                l51.cast(),
+                                                len53,
+                                                len53,
+                                            );
+                                            _rt::string_lift(bytes53)
+                                        };
+                                        V63::Denied(e63)
+                                    }
+                                    1 => {
+                                        let e63 = {
+                                            let l54 = *ptr5
+                                                .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l55 = *ptr5
+                                                .add(8 + 2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len56 = l55;
+                                            let bytes56 = _rt::Vec::from_raw_parts(
+                                                l54.cast(),
+                                                len56,
+                                                len56,
+                                            );
+                                            _rt::string_lift(bytes56)
+                                        };
+                                        V63::Invalid(e63)
+                                    }
+                                    2 => {
+                                        let e63 = {
+                                            let l57 = *ptr5
+                                                .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l58 = *ptr5
+                                                .add(8 + 2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len59 = l58;
+                                            let bytes59 = _rt::Vec::from_raw_parts(
+                                                l57.cast(),
+                                                len59,
+                                                len59,
+                                            );
+                                            _rt::string_lift(bytes59)
+                                        };
+                                        V63::Quota(e63)
+                                    }
+                                    n => {
+                                        debug_assert_eq!(n, 3, "invalid enum discriminant");
+                                        let e63 = {
+                                            let l60 = *ptr5
+                                                .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l61 = *ptr5
+                                                .add(8 + 2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len62 = l61;
+                                            let bytes62 = _rt::Vec::from_raw_parts(
+                                                l60.cast(),
+                                                len62,
+                                                len62,
+                                            );
+                                            _rt::string_lift(bytes62)
+                                        };
+                                        V63::Unavailable(e63)
+                                    }
+                                };
+                                v63
+                            };
+                            Err(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                    };
+                    result64
                 }
             }
         }
@@ -26775,8 +27746,8 @@ mod _rt {
 )]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 12321] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xa3_\x01A\x02\x01AH\x01\
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 12629] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xd7a\x01A\x02\x01AK\x01\
 B\x0a\x04\0\x08pollable\x03\x01\x01h\0\x01@\x01\x04self\x01\0\x7f\x04\0\x16[meth\
 od]pollable.ready\x01\x02\x01@\x01\x04self\x01\x01\0\x04\0\x16[method]pollable.b\
 lock\x01\x03\x01p\x01\x01py\x01@\x01\x02in\x04\0\x05\x04\0\x04poll\x01\x06\x03\0\
@@ -26977,89 +27948,97 @@ s\x03\0\x0a\x01j\x01\x09\x01\x01\x01@\x02\x09statements\x0aparameters\x06\0\x0c\
 \0\x05query\x01\x0d\x01j\x01\x0b\x01\x01\x01@\x02\x09statements\x0aparameters\x06\
 \0\x0e\x04\0\x0cquery-packed\x01\x0f\x01j\0\x01\x01\x01@\x02\x09statements\x0apa\
 rameters\x06\0\x10\x04\0\x06follow\x01\x11\x03\0\x17numax:runtime/sql@0.2.0\x05\x15\
-\x01B\x11\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01p}\x01k\x02\x01j\x01\x03\
-\x01\x01\x01@\x01\x03keys\0\x04\x04\0\x03get\x01\x05\x01j\0\x01\x01\x01@\x03\x03\
-keys\x05value\x02\x06ttl-msw\0\x06\x04\0\x03set\x01\x07\x01@\x01\x03keys\0\x06\x04\
-\0\x06remove\x01\x08\x01j\x01w\x01\x01\x01@\x03\x03keys\x02byw\x09window-msw\0\x09\
-\x04\0\x09increment\x01\x0a\x01@\x02\x03keys\x09window-msw\0\x09\x04\0\x05count\x01\
-\x0b\x03\0\x1cnumax:runtime/expiring@0.2.0\x05\x16\x01B\x0c\x02\x03\x02\x01\x0b\x04\
-\0\x05error\x03\0\0\x01kw\x01j\x01\x7f\x01\x01\x01@\x03\x03keys\x05owners\x06ttl\
--ms\x02\0\x03\x04\0\x05claim\x01\x04\x01ks\x01j\x01\x05\x01\x01\x01@\x01\x03keys\
-\0\x06\x04\0\x05owner\x01\x07\x01@\x02\x03keys\x05owners\0\x03\x04\0\x07release\x01\
-\x08\x03\0\x1anumax:runtime/claims@0.2.0\x05\x17\x01B\x0c\x02\x03\x02\x01\x0b\x04\
-\0\x05error\x03\0\0\x01p}\x01ks\x01j\x01\x03\x01\x01\x01@\x04\x05queues\x07paylo\
-ad\x02\x08delay-msw\x03key\x03\0\x04\x04\0\x07enqueue\x01\x05\x01j\x01\x7f\x01\x01\
-\x01@\x02\x05queues\x02ids\0\x06\x04\0\x06cancel\x01\x07\x01@\x02\x05queues\x03k\
-eys\0\x06\x04\0\x0acancel-key\x01\x08\x03\0\x18numax:runtime/jobs@0.2.0\x05\x18\x01\
-B(\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x10\x04\0\x08key-p\
-age\x03\0\x02\x02\x03\x02\x01\x0c\x04\0\x05range\x03\0\x04\x01w\x04\0\x09upload-\
-id\x03\0\x06\x01r\x03\x04sizew\x0ccontent-types\x04etags\x04\0\x08metadata\x03\0\
-\x08\x01ks\x01r\x02\x06inline\x7f\x08filename\x0a\x04\0\x0dserve-options\x03\0\x0b\
-\x01j\x01\x07\x01\x01\x01@\x02\x03keys\x0ccontent-types\0\x0d\x04\0\x05begin\x01\
-\x0e\x01p}\x01j\0\x01\x01\x01@\x02\x06upload\x07\x05bytes\x0f\0\x10\x04\0\x06app\
-end\x01\x11\x01j\x01\x09\x01\x01\x01@\x01\x06upload\x07\0\x12\x04\0\x06finish\x01\
-\x13\x01@\x01\x06upload\x07\x01\0\x04\0\x05abort\x01\x14\x01k\x09\x01j\x01\x15\x01\
-\x01\x01@\x01\x03keys\0\x16\x04\0\x04stat\x01\x17\x01j\x01\x0f\x01\x01\x01@\x04\x03\
-keys\x04etags\x06offsetw\x06lengthy\0\x18\x04\0\x04read\x01\x19\x01@\x01\x03keys\
-\0\x10\x04\0\x06remove\x01\x1a\x01j\x01\x03\x01\x01\x01@\x01\x06within\x05\0\x1b\
-\x04\0\x04keys\x01\x1c\x01j\x01\x0a\x01\x01\x01@\x02\x03keys\x07options\x0c\0\x1d\
-\x04\0\x05serve\x01\x1e\x03\0\x19numax:runtime/blobs@0.2.0\x05\x19\x01B\x20\x02\x03\
-\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x0c\x04\0\x05range\x03\0\x02\
-\x01p}\x01o\x02s\x04\x01p\x05\x01ks\x01r\x02\x07entries\x06\x04next\x07\x04\0\x04\
-page\x03\0\x08\x01k\x04\x01j\x01\x0a\x01\x01\x01@\x01\x03keys\0\x0b\x04\0\x03get\
-\x01\x0c\x01ps\x01p\x0a\x01j\x01\x0e\x01\x01\x01@\x01\x04keys\x0d\0\x0f\x04\0\x08\
-get-many\x01\x10\x01j\x01\x7f\x01\x01\x01@\x01\x03keys\0\x11\x04\0\x08contains\x01\
-\x12\x01j\0\x01\x01\x01@\x02\x03keys\x05value\x04\0\x13\x04\0\x03set\x01\x14\x01\
-@\x01\x03keys\0\x13\x04\0\x06remove\x01\x15\x01j\x01\x09\x01\x01\x01@\x01\x06wit\
-hin\x03\0\x16\x04\0\x07entries\x01\x17\x01@\x01\x06within\x03\0\x11\x04\0\x05cle\
-ar\x01\x18\x03\0\x19numax:runtime/local@0.2.0\x05\x1a\x01B\x10\x02\x03\x02\x01\x0b\
-\x04\0\x05error\x03\0\0\x01j\0\x01\x01\x01@\x01\x04names\0\x02\x04\0\x09lock-her\
-e\x01\x03\x01@\0\x01\0\x04\0\x06commit\x01\x04\x04\0\x08rollback\x01\x04\x01@\0\0\
-}\x04\0\x05usage\x01\x05\x01ps\x01@\x01\x05names\x06\0\x02\x04\0\x04lock\x01\x07\
-\x01j\x01\x7f\x01\x01\x01@\x02\x03keys\x0bremember-msw\0\x08\x04\0\x04once\x01\x09\
-\x03\0\x18numax:runtime/turn@0.2.0\x05\x1b\x02\x03\0\x05\x06family\x02\x03\0\x05\
-\x07node-id\x01B\x0d\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x1c\
-\x04\0\x06family\x03\0\x02\x02\x03\x02\x01\x1d\x04\0\x07node-id\x03\0\x04\x01ps\x01\
-k\x05\x01r\x06\x06family\x03\x03keys\x07entries\x06\x07removed\x7f\x06remote\x7f\
-\x04node\x07\x04\0\x06change\x03\0\x08\x01j\0\x01\x01\x01@\x02\x06family\x03\x04\
-keyss\0\x0a\x04\0\x05watch\x01\x0b\x03\0\x1bnumax:runtime/changes@0.2.0\x05\x1e\x01\
-B\x0e\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x1c\x04\0\x06fa\
-mily\x03\0\x02\x01j\0\x01\x01\x01@\x03\x06family\x03\x04keyss\x04news\x7f\0\x04\x04\
-\0\x06follow\x01\x05\x01@\x03\x03keys\x05write\x7f\x04names\0\x04\x04\0\x04edit\x01\
-\x06\x01@\x02\x06topicss\x04send\x7f\0\x04\x04\0\x06listen\x01\x07\x01ks\x01@\x03\
-\x06family\x03\x03keys\x05entry\x08\0\x04\x04\0\x07recheck\x01\x09\x03\0\x18numa\
-x:runtime/live@0.2.0\x05\x1f\x01B\x09\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\
-\x01m\x02\x08one-node\x0aevery-node\x04\0\x05scope\x03\0\x02\x01j\0\x01\x01\x01@\
-\x02\x04names\x09period-msy\0\x04\x04\0\x05every\x01\x05\x01@\x03\x04names\x0aex\
-pressions\x05scope\x03\0\x04\x04\0\x04cron\x01\x06\x03\0\x1anumax:runtime/timers\
-@0.2.0\x05\x20\x01B\x0c\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\
-\x1d\x04\0\x07node-id\x03\0\x02\x01p}\x01r\x03\x05topics\x07payload\x04\x04node\x03\
-\x04\0\x07message\x03\0\x05\x01j\0\x01\x01\x01@\x02\x05topics\x07payload\x04\0\x07\
-\x04\0\x07publish\x01\x08\x01@\x01\x06topicss\0\x07\x04\0\x09subscribe\x01\x09\x03\
-\0\x1dnumax:runtime/messaging@0.2.0\x05!\x01B\x0e\x02\x03\x02\x01\x0b\x04\0\x05e\
-rror\x03\0\0\x02\x03\x02\x01\x1d\x04\0\x07node-id\x03\0\x02\x01m\x04\x05alive\x07\
-suspect\x04dead\x04left\x04\0\x0apeer-state\x03\0\x04\x01ps\x01kw\x01r\x05\x02id\
-\x03\x04names\x09addresses\x06\x05state\x05\x0artt-micros\x07\x04\0\x04peer\x03\0\
-\x08\x01p\x09\x01j\x01\x0a\x01\x01\x01@\0\0\x0b\x04\0\x05peers\x01\x0c\x03\0\x1b\
-numax:runtime/cluster@0.2.0\x05\"\x01B\x0f\x02\x03\x02\x01\x0b\x04\0\x05error\x03\
-\0\0\x02\x03\x02\x01\x1d\x04\0\x07node-id\x03\0\x02\x01@\0\0s\x04\0\x04name\x01\x04\
-\x01ps\x01@\0\0\x05\x04\0\x06grants\x01\x06\x01j\x01\x03\x01\x01\x01@\0\0\x07\x04\
-\0\x04node\x01\x08\x01ks\x01@\0\0\x09\x04\0\x0eclient-address\x01\x0a\x03\0\x18n\
-umax:runtime/info@0.2.0\x05#\x01B\x08\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\
-\x01j\x01s\x01\x01\x01@\x01\x08passwords\0\x02\x04\0\x04hash\x01\x03\x01j\x01\x7f\
-\x01\x01\x01@\x02\x08passwords\x04hashs\0\x04\x04\0\x06verify\x01\x05\x03\0\x1dn\
-umax:runtime/passwords@0.2.0\x05$\x01B\x0a\x01o\x02ss\x01p\0\x01@\0\0\x01\x04\0\x0f\
-get-environment\x01\x02\x01ps\x01@\0\0\x03\x04\0\x0dget-arguments\x01\x04\x01ks\x01\
-@\0\0\x05\x04\0\x0binitial-cwd\x01\x06\x03\0\x1bwasi:cli/environment@0.2.12\x05%\
-\x02\x03\0\x04\x10outgoing-request\x02\x03\0\x04\x0frequest-options\x02\x03\0\x04\
-\x18future-incoming-response\x02\x03\0\x04\x0aerror-code\x01B\x0f\x02\x03\x02\x01\
-&\x04\0\x10outgoing-request\x03\0\0\x02\x03\x02\x01'\x04\0\x0frequest-options\x03\
-\0\x02\x02\x03\x02\x01(\x04\0\x18future-incoming-response\x03\0\x04\x02\x03\x02\x01\
-)\x04\0\x0aerror-code\x03\0\x06\x01i\x01\x01i\x03\x01k\x09\x01i\x05\x01j\x01\x0b\
-\x01\x07\x01@\x02\x07request\x08\x07options\x0a\0\x0c\x04\0\x06handle\x01\x0d\x03\
-\0!wasi:http/outgoing-handler@0.2.12\x05*\x04\0\x11numax:sdk/imports\x04\0\x0b\x0d\
-\x01\0\x07imports\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-compone\
-nt\x070.258.3\x10wit-bindgen-rust\x060.61.1";
+\x02\x03\0\x0d\x05value\x01B\x14\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\
+\x02\x01\x16\x04\0\x05value\x03\0\x02\x01p\x03\x01p\x04\x01q\x02\x06values\x01\x05\
+\0\x04json\x01s\0\x04\0\x05cells\x03\0\x06\x01ps\x01kx\x01r\x05\x07columns\x08\x05\
+types\x08\x04rows\x07\x07changesw\x07last-id\x09\x04\0\x07changed\x03\0\x0a\x01r\
+\x02\x04codey\x07messages\x04\0\x07failure\x03\0\x0c\x01q\x02\x04done\x01\x0b\0\x06\
+failed\x01\x0d\0\x04\0\x07outcome\x03\0\x0e\x01j\x01\x0f\x01\x01\x01@\x02\x09sta\
+tements\x0aparameters\x04\0\x10\x04\0\x07execute\x01\x11\x04\0\x0eexecute-packed\
+\x01\x11\x03\0\x1cnumax:runtime/database@0.2.0\x05\x17\x01B\x11\x02\x03\x02\x01\x0b\
+\x04\0\x05error\x03\0\0\x01p}\x01k\x02\x01j\x01\x03\x01\x01\x01@\x01\x03keys\0\x04\
+\x04\0\x03get\x01\x05\x01j\0\x01\x01\x01@\x03\x03keys\x05value\x02\x06ttl-msw\0\x06\
+\x04\0\x03set\x01\x07\x01@\x01\x03keys\0\x06\x04\0\x06remove\x01\x08\x01j\x01w\x01\
+\x01\x01@\x03\x03keys\x02byw\x09window-msw\0\x09\x04\0\x09increment\x01\x0a\x01@\
+\x02\x03keys\x09window-msw\0\x09\x04\0\x05count\x01\x0b\x03\0\x1cnumax:runtime/e\
+xpiring@0.2.0\x05\x18\x01B\x0c\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01kw\x01\
+j\x01\x7f\x01\x01\x01@\x03\x03keys\x05owners\x06ttl-ms\x02\0\x03\x04\0\x05claim\x01\
+\x04\x01ks\x01j\x01\x05\x01\x01\x01@\x01\x03keys\0\x06\x04\0\x05owner\x01\x07\x01\
+@\x02\x03keys\x05owners\0\x03\x04\0\x07release\x01\x08\x03\0\x1anumax:runtime/cl\
+aims@0.2.0\x05\x19\x01B\x0c\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01p}\x01\
+ks\x01j\x01\x03\x01\x01\x01@\x04\x05queues\x07payload\x02\x08delay-msw\x03key\x03\
+\0\x04\x04\0\x07enqueue\x01\x05\x01j\x01\x7f\x01\x01\x01@\x02\x05queues\x02ids\0\
+\x06\x04\0\x06cancel\x01\x07\x01@\x02\x05queues\x03keys\0\x06\x04\0\x0acancel-ke\
+y\x01\x08\x03\0\x18numax:runtime/jobs@0.2.0\x05\x1a\x01B(\x02\x03\x02\x01\x0b\x04\
+\0\x05error\x03\0\0\x02\x03\x02\x01\x10\x04\0\x08key-page\x03\0\x02\x02\x03\x02\x01\
+\x0c\x04\0\x05range\x03\0\x04\x01w\x04\0\x09upload-id\x03\0\x06\x01r\x03\x04size\
+w\x0ccontent-types\x04etags\x04\0\x08metadata\x03\0\x08\x01ks\x01r\x02\x06inline\
+\x7f\x08filename\x0a\x04\0\x0dserve-options\x03\0\x0b\x01j\x01\x07\x01\x01\x01@\x02\
+\x03keys\x0ccontent-types\0\x0d\x04\0\x05begin\x01\x0e\x01p}\x01j\0\x01\x01\x01@\
+\x02\x06upload\x07\x05bytes\x0f\0\x10\x04\0\x06append\x01\x11\x01j\x01\x09\x01\x01\
+\x01@\x01\x06upload\x07\0\x12\x04\0\x06finish\x01\x13\x01@\x01\x06upload\x07\x01\
+\0\x04\0\x05abort\x01\x14\x01k\x09\x01j\x01\x15\x01\x01\x01@\x01\x03keys\0\x16\x04\
+\0\x04stat\x01\x17\x01j\x01\x0f\x01\x01\x01@\x04\x03keys\x04etags\x06offsetw\x06\
+lengthy\0\x18\x04\0\x04read\x01\x19\x01@\x01\x03keys\0\x10\x04\0\x06remove\x01\x1a\
+\x01j\x01\x03\x01\x01\x01@\x01\x06within\x05\0\x1b\x04\0\x04keys\x01\x1c\x01j\x01\
+\x0a\x01\x01\x01@\x02\x03keys\x07options\x0c\0\x1d\x04\0\x05serve\x01\x1e\x03\0\x19\
+numax:runtime/blobs@0.2.0\x05\x1b\x01B\x20\x02\x03\x02\x01\x0b\x04\0\x05error\x03\
+\0\0\x02\x03\x02\x01\x0c\x04\0\x05range\x03\0\x02\x01p}\x01o\x02s\x04\x01p\x05\x01\
+ks\x01r\x02\x07entries\x06\x04next\x07\x04\0\x04page\x03\0\x08\x01k\x04\x01j\x01\
+\x0a\x01\x01\x01@\x01\x03keys\0\x0b\x04\0\x03get\x01\x0c\x01ps\x01p\x0a\x01j\x01\
+\x0e\x01\x01\x01@\x01\x04keys\x0d\0\x0f\x04\0\x08get-many\x01\x10\x01j\x01\x7f\x01\
+\x01\x01@\x01\x03keys\0\x11\x04\0\x08contains\x01\x12\x01j\0\x01\x01\x01@\x02\x03\
+keys\x05value\x04\0\x13\x04\0\x03set\x01\x14\x01@\x01\x03keys\0\x13\x04\0\x06rem\
+ove\x01\x15\x01j\x01\x09\x01\x01\x01@\x01\x06within\x03\0\x16\x04\0\x07entries\x01\
+\x17\x01@\x01\x06within\x03\0\x11\x04\0\x05clear\x01\x18\x03\0\x19numax:runtime/\
+local@0.2.0\x05\x1c\x01B\x10\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01j\0\x01\
+\x01\x01@\x01\x04names\0\x02\x04\0\x09lock-here\x01\x03\x01@\0\x01\0\x04\0\x06co\
+mmit\x01\x04\x04\0\x08rollback\x01\x04\x01@\0\0}\x04\0\x05usage\x01\x05\x01ps\x01\
+@\x01\x05names\x06\0\x02\x04\0\x04lock\x01\x07\x01j\x01\x7f\x01\x01\x01@\x02\x03\
+keys\x0bremember-msw\0\x08\x04\0\x04once\x01\x09\x03\0\x18numax:runtime/turn@0.2\
+.0\x05\x1d\x02\x03\0\x05\x06family\x02\x03\0\x05\x07node-id\x01B\x0d\x02\x03\x02\
+\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x1e\x04\0\x06family\x03\0\x02\x02\
+\x03\x02\x01\x1f\x04\0\x07node-id\x03\0\x04\x01ps\x01k\x05\x01r\x06\x06family\x03\
+\x03keys\x07entries\x06\x07removed\x7f\x06remote\x7f\x04node\x07\x04\0\x06change\
+\x03\0\x08\x01j\0\x01\x01\x01@\x02\x06family\x03\x04keyss\0\x0a\x04\0\x05watch\x01\
+\x0b\x03\0\x1bnumax:runtime/changes@0.2.0\x05\x20\x01B\x0e\x02\x03\x02\x01\x0b\x04\
+\0\x05error\x03\0\0\x02\x03\x02\x01\x1e\x04\0\x06family\x03\0\x02\x01j\0\x01\x01\
+\x01@\x03\x06family\x03\x04keyss\x04news\x7f\0\x04\x04\0\x06follow\x01\x05\x01@\x03\
+\x03keys\x05write\x7f\x04names\0\x04\x04\0\x04edit\x01\x06\x01@\x02\x06topicss\x04\
+send\x7f\0\x04\x04\0\x06listen\x01\x07\x01ks\x01@\x03\x06family\x03\x03keys\x05e\
+ntry\x08\0\x04\x04\0\x07recheck\x01\x09\x03\0\x18numax:runtime/live@0.2.0\x05!\x01\
+B\x09\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01m\x02\x08one-node\x0aevery-n\
+ode\x04\0\x05scope\x03\0\x02\x01j\0\x01\x01\x01@\x02\x04names\x09period-msy\0\x04\
+\x04\0\x05every\x01\x05\x01@\x03\x04names\x0aexpressions\x05scope\x03\0\x04\x04\0\
+\x04cron\x01\x06\x03\0\x1anumax:runtime/timers@0.2.0\x05\"\x01B\x0c\x02\x03\x02\x01\
+\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x1f\x04\0\x07node-id\x03\0\x02\x01p}\
+\x01r\x03\x05topics\x07payload\x04\x04node\x03\x04\0\x07message\x03\0\x05\x01j\0\
+\x01\x01\x01@\x02\x05topics\x07payload\x04\0\x07\x04\0\x07publish\x01\x08\x01@\x01\
+\x06topicss\0\x07\x04\0\x09subscribe\x01\x09\x03\0\x1dnumax:runtime/messaging@0.\
+2.0\x05#\x01B\x0e\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x1f\
+\x04\0\x07node-id\x03\0\x02\x01m\x04\x05alive\x07suspect\x04dead\x04left\x04\0\x0a\
+peer-state\x03\0\x04\x01ps\x01kw\x01r\x05\x02id\x03\x04names\x09addresses\x06\x05\
+state\x05\x0artt-micros\x07\x04\0\x04peer\x03\0\x08\x01p\x09\x01j\x01\x0a\x01\x01\
+\x01@\0\0\x0b\x04\0\x05peers\x01\x0c\x03\0\x1bnumax:runtime/cluster@0.2.0\x05$\x01\
+B\x0f\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x1f\x04\0\x07no\
+de-id\x03\0\x02\x01@\0\0s\x04\0\x04name\x01\x04\x01ps\x01@\0\0\x05\x04\0\x06gran\
+ts\x01\x06\x01j\x01\x03\x01\x01\x01@\0\0\x07\x04\0\x04node\x01\x08\x01ks\x01@\0\0\
+\x09\x04\0\x0eclient-address\x01\x0a\x03\0\x18numax:runtime/info@0.2.0\x05%\x01B\
+\x08\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01j\x01s\x01\x01\x01@\x01\x08pa\
+sswords\0\x02\x04\0\x04hash\x01\x03\x01j\x01\x7f\x01\x01\x01@\x02\x08passwords\x04\
+hashs\0\x04\x04\0\x06verify\x01\x05\x03\0\x1dnumax:runtime/passwords@0.2.0\x05&\x01\
+B\x0a\x01o\x02ss\x01p\0\x01@\0\0\x01\x04\0\x0fget-environment\x01\x02\x01ps\x01@\
+\0\0\x03\x04\0\x0dget-arguments\x01\x04\x01ks\x01@\0\0\x05\x04\0\x0binitial-cwd\x01\
+\x06\x03\0\x1bwasi:cli/environment@0.2.12\x05'\x02\x03\0\x04\x10outgoing-request\
+\x02\x03\0\x04\x0frequest-options\x02\x03\0\x04\x18future-incoming-response\x02\x03\
+\0\x04\x0aerror-code\x01B\x0f\x02\x03\x02\x01(\x04\0\x10outgoing-request\x03\0\0\
+\x02\x03\x02\x01)\x04\0\x0frequest-options\x03\0\x02\x02\x03\x02\x01*\x04\0\x18f\
+uture-incoming-response\x03\0\x04\x02\x03\x02\x01+\x04\0\x0aerror-code\x03\0\x06\
+\x01i\x01\x01i\x03\x01k\x09\x01i\x05\x01j\x01\x0b\x01\x07\x01@\x02\x07request\x08\
+\x07options\x0a\0\x0c\x04\0\x06handle\x01\x0d\x03\0!wasi:http/outgoing-handler@0\
+.2.12\x05,\x04\0\x11numax:sdk/imports\x04\0\x0b\x0d\x01\0\x07imports\x03\0\0\0G\x09\
+producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.258.3\x10wit-bindgen-rus\
+t\x060.61.1";
 #[inline(never)]
 #[doc(hidden)]
 pub fn __link_custom_section_describing_imports() {

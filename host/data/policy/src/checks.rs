@@ -50,7 +50,7 @@ pub(crate) fn read(value: &Value<'_>, has_tables: bool) -> Vec<Check> {
             let message = format!("`{}` has the same name as `checks.{name}`", value.name());
             value.report(message, Some("rename one of them"));
         } else if !has_tables && checks.is_empty() {
-            let help = "declare the values that it reads under [tables]";
+            let help = "declare the values that it reads under [tables], or add a [database]";
             value.report(format!("`{}` is a query, but the policy has no tables", value.name()), Some(help));
         }
         checks.push(Check { name, statement, settled, span: value.span() });

@@ -2,8 +2,11 @@
 
 use std::collections::{BTreeSet, HashSet};
 
+use sha2::{Digest as _, Sha256};
+
 use crate::capability::{Capability, FsGrant, Values};
 use crate::checks::Check;
+use crate::database::Database;
 use crate::network::{Endpoint, Host, Outbound};
 use crate::pattern::{KeyPattern, KeyPatterns};
 use crate::policy::{BUILT, Http, Policy, Quotas};
@@ -34,7 +37,7 @@ impl Diff {
             .filter(|(old, new)| old != new);
         let settings = both.map(|((name, old), (_, new))| format!("{name}: {old} -> {new}"));
         let changed = settings.chain(changed_tables(old, new)).chain(changed_checks(old, new));
-        let changed = changed.chain(changed_queues(old, new)).collect();
+        let changed = changed.chain(changed_queues(old, new)).chain(changed_database(old, new)).collect();
         Self { won: beyond(new, old), lost: beyond(old, new), changed }
     }
 
@@ -81,6 +84,7 @@ fn beyond(policy: &Policy, other: &Policy) -> Vec<String> {
         fs,
         http,
         queues,
+        database,
         text: _,
         saved_text: _,
         wasi: _,
@@ -128,6 +132,8 @@ fn beyond(policy: &Policy, other: &Policy) -> Vec<String> {
     }
     let new_queues = queues.iter().filter(|queue| other.queue(&queue.name).is_none());
     add(Capability::Queue, new_queues.map(|queue| queue.name.clone()).collect());
+    let is_new = |own: &&Database| other.database().is_none_or(|other| other.name != own.name);
+    lines.extend(database.iter().filter(is_new).map(|own| format!("database = {}", quote(&own.name))));
     lines.extend((*args && !other.args).then(|| "args = true".to_owned()));
     lines.extend((*stdin && !other.stdin).then(|| "stdin = true".to_owned()));
     let folders: HashSet<_> = other.fs.iter().map(|one| (&one.host, &one.guest, one.write)).collect();
@@ -152,6 +158,22 @@ fn changed_tables(old: &Policy, new: &Policy) -> Vec<String> {
         (old != new).then(|| format!("tables.{name}: {old} -> {new}"))
     };
     names.into_iter().filter_map(line).collect()
+}
+
+/// One line for each setting of a database that both policies have.
+fn changed_database(old: &Policy, new: &Policy) -> Vec<String> {
+    let Some((old, new)) = old.database().zip(new.database()) else { return Vec::new() };
+    let settings = |database: &Database| {
+        let digest = hex::encode(Sha256::digest(&database.schema));
+        [
+            ("schema", format!("{} (SHA-256 {digest:.12})", quote(&database.file))),
+            ("merge", format!("{:?}", database.merge)),
+            ("renamed", format!("{:?}", database.renamed)),
+            ("search", format!("{:?}", database.search)),
+        ]
+    };
+    let changed = settings(old).into_iter().zip(settings(new)).filter(|(old, new)| old != new);
+    changed.map(|((name, old), (_, new))| format!("database.{name}: {old} -> {new}")).collect()
 }
 
 /// One line for each check that is added, removed or has another statement.

@@ -32,6 +32,7 @@ impl Policy {
         flag(&mut lines, "stdin", self.stdin);
         lines.extend(self.fs.iter().map(|folder| format!("fs = [{folder}]")));
         list(&mut lines, "queues", self.queues.iter().map(|queue| &queue.name));
+        lines.extend(self.database.iter().map(|database| format!("database = {}", quote(&database.name))));
         lines
     }
 }

@@ -14,6 +14,7 @@
 mod capability;
 mod checks;
 mod cover;
+pub mod database;
 pub mod denial;
 mod diff;
 pub mod frozen;

@@ -3,6 +3,7 @@
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use crate::database::inline_schema;
 use crate::diff::Diff;
 use crate::policy::{BUILT, Policy};
 use crate::toml_report::TomlError;
@@ -109,8 +110,10 @@ impl Policy {
         let unreadable = |source| PolicyError::Read { path: file.clone(), source };
         let bytes = bytes.map_err(unreadable)?;
         let text = numax_text::decode(&bytes).strict().map_err(|error| unreadable(error.into()))?;
-        let saved_text = String::from_utf8(bytes).ok().filter(|saved| *saved != text);
-        Ok(Self { saved_text, ..Self::parse(&text, &file)? })
+        let whole = inline_schema(&text, path).map_err(PolicyError::Invalid)?;
+        // A signature must cover the schema too.
+        let saved_text = String::from_utf8(bytes).ok().filter(|saved| *saved != text && whole == text);
+        Ok(Self { saved_text, ..Self::parse(&whole, &file)? })
     }
 
     /// Reads the policy beside a module (see [`path_for`]).
@@ -165,8 +168,10 @@ fn read_regular(path: &Path) -> io::Result<Vec<u8>> {
     numax_os::files::read_regular(path, MAX_POLICY)
 }
 
+/// A schema file that cannot be read is left out.
 fn read_text(path: &Path) -> io::Result<String> {
-    Ok(numax_text::decode(&read_regular(path)?).strict()?)
+    let text = numax_text::decode(&read_regular(path)?).strict()?;
+    Ok(inline_schema(&text, path).unwrap_or(text))
 }
 
 /// Reads a policy for an error that quotes it. A link may lead to any file that the node can read, also one that was a link only a moment ago.

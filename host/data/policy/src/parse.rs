@@ -41,6 +41,8 @@ const ROOT: &[&str] = &[
     "quotas",
     "storage",
     "tables",
+    "database",
+    "inlined",
     "checks",
     "queues",
 ];
@@ -92,8 +94,12 @@ pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
             policy.tables = crate::tables::read(&value, &policy);
             policy.warnings.extend(policy.tables.iter().filter_map(crate::tables::Table::missing_star));
         }
+        if let Some(value) = root.get("database") {
+            policy.database = crate::database::read(&value, root);
+        }
         if let Some(value) = root.get("checks") {
-            policy.checks = crate::checks::read(&value, root.get("tables").is_some());
+            let has_tables = root.get("tables").is_some() || root.get("database").is_some();
+            policy.checks = crate::checks::read(&value, has_tables);
         }
         if let Some(value) = root.get("queues") {
             policy.queues = crate::queues::read(&value);

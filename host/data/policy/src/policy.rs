@@ -7,6 +7,7 @@ use numax_crdt::CopyCount;
 
 use crate::capability::{Access, Capability, FsGrant, Subject, Values};
 use crate::checks::Check;
+use crate::database::Database;
 use crate::network::{Endpoint, Host, Outbound};
 use crate::pattern::{KeyPattern, KeyPatterns, MAX_TOPIC, TopicPattern, segments};
 use crate::queues::Queue;
@@ -56,6 +57,7 @@ pub struct Policy {
     pub(crate) quotas: Quotas,
     pub(crate) copies: Option<CopyCount>,
     pub(crate) tables: Vec<Table>,
+    pub(crate) database: Option<Database>,
     pub(crate) checks: Vec<Check>,
     pub(crate) queues: Vec<Queue>,
     pub(crate) warnings: Vec<String>,
@@ -247,14 +249,17 @@ impl Policy {
     /// True if some key of some store may be read or written: the module cannot do without a datastore.
     #[must_use]
     pub fn reaches_data(&self) -> bool {
-        !self.access.iter().all(Access::is_empty) || !self.stores.is_empty() || !self.queues.is_empty()
+        !self.access.iter().all(Access::is_empty) || self.writes_replicated()
     }
 
     /// True if the module may write data that other nodes receive.
     #[must_use]
     pub fn writes_replicated(&self) -> bool {
         let may_write = |values: &Values| *values != Values::Local && !self.access(*values).write.is_empty();
-        Values::ALL.iter().any(may_write) || !self.stores.is_empty() || !self.queues.is_empty()
+        Values::ALL.iter().any(may_write)
+            || !self.stores.is_empty()
+            || !self.queues.is_empty()
+            || self.database.is_some()
     }
 
     /// `storage.copies`, which replaces the node's setting for this module.
@@ -267,6 +272,24 @@ impl Policy {
     #[must_use]
     pub fn tables(&self) -> &[Table] {
         &self.tables
+    }
+
+    /// `[database]`.
+    #[must_use]
+    pub fn database(&self) -> Option<&Database> {
+        self.database.as_ref()
+    }
+
+    /// Whether the module has anything to query: `[tables]` or a `[database]`.
+    #[must_use]
+    pub fn has_sql(&self) -> bool {
+        !self.tables.is_empty() || self.database.is_some()
+    }
+
+    /// Whether the module can take cluster locks, by name or by writing to its database.
+    #[must_use]
+    pub fn takes_locks(&self) -> bool {
+        self.locks || self.database.is_some()
     }
 
     /// `[checks]` in the order of the file, followed by `[checks.settled]`.

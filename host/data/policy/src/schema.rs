@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 
 use crate::capability::Values;
 use crate::checks::MAX_CHECKS;
+use crate::database::MAX_ENTRIES;
 use crate::parse::{MAX_LIST, MAX_PATH, MAX_SHORT};
 use crate::pattern::MAX_TOPIC;
 use crate::queues;
@@ -105,6 +106,23 @@ fn named(about: &str, most: usize, names: &Value, each: &Value) -> Value {
 /// The name of a table, column or check.
 fn identifier() -> Value {
     json!({ "pattern": "^[A-Za-z][A-Za-z0-9_]*$", "maxLength": MAX_NAME })
+}
+
+fn database() -> Value {
+    let any_name = json!({ "type": "string" });
+    let stored_name = typed("string", "The name under which the column's values are stored");
+    let keys = [
+        ("name", typed("string", "The name under which the rows are stored")),
+        ("schema", typed("string", "The file with the CREATE statements, such as schema.sql")),
+        ("merge", list("Tables, and columns as TABLE.COLUMN, that take writes without a majority")),
+        ("renamed", named("Renamed columns, as TABLE.COLUMN", MAX_ENTRIES, &any_name, &stored_name)),
+        ("search", named("Tables with a full-text table", MAX_ENTRIES, &any_name, &list("Columns to index"))),
+    ];
+    with(
+        table("A SQLite database that the module reads and writes", keys),
+        "required",
+        json!(["name", "schema"]),
+    )
 }
 
 fn checks() -> Value {
@@ -211,6 +229,11 @@ pub fn schema() -> Value {
         ("quotas", table("Limits, beside those of the node", quotas)),
         ("storage", table("Replaces settings of the node for this module", storage)),
         ("tables", tables()),
+        ("database", database()),
+        (
+            "inlined",
+            table("Written by `numax build`", [("schema", typed("string", "The text of the schema file"))]),
+        ),
         ("checks", checks()),
         ("queues", queues()),
     ];

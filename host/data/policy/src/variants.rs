@@ -5,10 +5,15 @@ use crate::policy::{Policy, Quotas};
 use crate::queues::{Queue, is_name};
 
 impl Policy {
-    /// The same policy with the tables and queues of another one.
+    /// The same policy with the tables, the database and the queues of another one.
     #[must_use]
     pub fn with_declarations_of(self, other: &Policy) -> Policy {
-        Policy { tables: other.tables.clone(), queues: other.queues.clone(), ..self }
+        Policy {
+            tables: other.tables.clone(),
+            database: other.database.clone(),
+            queues: other.queues.clone(),
+            ..self
+        }
     }
 
     /// The same policy with a queue that has the default settings, unless the name is declared or not valid.

@@ -14,9 +14,17 @@ use crate::{
     connection::Connection,
     error::{Error, QueryFault},
     follower,
+    layout::Layout,
     pool::Pool,
     query::{Answer, Query},
+    scratch::Scratch,
     shared::{CATCH_UP_TIMEOUT, Shared, Status, version},
+    stored::{
+        execute::Executed,
+        ids::IdSource,
+        loader::aside::{self, SetAside},
+        planner::{Plan, Planner, Write},
+    },
     view::View,
     write_lock::WriteLock,
 };
@@ -31,6 +39,7 @@ const EXPLAIN_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Database(Arc<Handle>);
 
 struct Handle {
+    layout: Layout,
     shared: Arc<Shared>,
     pool: Arc<Pool>,
     lock: Arc<WriteLock>,
@@ -50,8 +59,8 @@ impl Database {
     ///
     /// # Errors
     /// When the thread cannot start.
-    pub fn open(replica: &Replica, folder: &Path, tables: &[Table]) -> Result<Self, Error> {
-        let shared = Arc::new(Shared::new(tables, replica.reader()));
+    pub fn open(replica: &Replica, folder: &Path, layout: Layout) -> Result<Self, Error> {
+        let shared = Arc::new(Shared::new(&layout.tables, replica.reader()));
         let pool = Arc::new(Pool::default());
         let lock = Arc::new(WriteLock::default());
         let follow = {
@@ -68,7 +77,7 @@ impl Database {
             Error::Unavailable(format!("cannot start the thread for SQL tables: {error}"))
         })?;
         shared.follower.get_or_init(|| thread.thread().clone());
-        Ok(Self(Arc::new(Handle { shared, pool, lock })))
+        Ok(Self(Arc::new(Handle { layout, shared, pool, lock })))
     }
 
     /// Waits until the tables are complete for the first time.
@@ -134,23 +143,115 @@ impl Database {
         if !lock.is_leased_to(view.draft.writer()) {
             let read =
                 self.read(keep_going.clone(), |connection| connection.accept(query.statement.trim()))?;
-            if !view.changed_tables(self.tables()).any(|table| read.contains(&table)) {
+            // A change of a parent can hide or reveal the rows of other tables.
+            let matters = |table| read.contains(&table) || self.layout().is_stored(table);
+            if !view.changed_tables(self.tables()).any(matters) {
                 shared.wait_for(shared.reader.moment(), Instant::now() + CATCH_UP_TIMEOUT, &keep_going)?;
                 return self.query(query, keep_going);
             }
         }
-        let mut entered = lock.enter(shared, view, &keep_going)?;
+        self.query_loaded(view, query, keep_going)
+    }
+
+    /// The same, but always on the connection that has the turn's rows. That does not wait for the follower, so it is faster for a turn
+    /// that holds the database's lock.
+    ///
+    /// # Errors
+    /// As for [`Database::query`].
+    pub fn query_loaded(
+        &self,
+        view: &mut View<'_>,
+        query: &Query<'_>,
+        keep_going: impl Fn() -> bool + Clone + Send + 'static,
+    ) -> Result<Answer, Error> {
+        self.in_scratch(view, keep_going.clone(), |scratch, _| {
+            let answer = scratch.connection.limited(keep_going, |connection| connection.query(query))?;
+            Ok(Answer { version: self.version(&answer.tables), ..answer })
+        })
+    }
+
+    /// Runs a statement that writes on the tables as a turn sees them, and adds the changed rows to its draft. Blocks.
+    ///
+    /// The turn must hold the database's lock if the plan has [unlisted](Write::unlisted) writes.
+    ///
+    /// # Errors
+    /// See [`Error`]. The draft is unchanged then.
+    pub fn execute(
+        &self,
+        view: &mut View<'_>,
+        plan: &Write,
+        query: &Query<'_>,
+        ids: IdSource<'_>,
+        keep_going: impl Fn() -> bool + Clone + Send + 'static,
+    ) -> Result<Executed, Error> {
+        let writer = view.draft.writer();
+        self.in_scratch(view, keep_going.clone(), |scratch, view| {
+            let executed = scratch.execute(view.draft, (plan, query), ids, keep_going)?;
+            self.0.lock.add_rows(writer, executed.before.len());
+            Ok(executed)
+        })
+    }
+
+    fn in_scratch<T>(
+        &self,
+        view: &mut View<'_>,
+        keep_going: impl Fn() -> bool,
+        work: impl FnOnce(&mut Scratch, &mut View<'_>) -> Result<T, QueryFault>,
+    ) -> Result<T, Error> {
+        let mut entered = self.0.lock.enter(&self.0.shared, view, &keep_going)?;
         let tracker = &mut *entered.tracker;
         let scratch = tracker.scratch().ok_or_else(Error::catching_up)?;
-        match scratch.connection.limited(keep_going, |connection| connection.query(query)) {
-            Ok(answer) => Ok(Answer { version: self.version(&answer.tables), ..answer }),
-            Err(fault) => {
-                if fault.spoils_connection() {
-                    tracker.close_scratch();
-                }
-                Err(self.report(fault, &tracker.path))
+        work(scratch, view).map_err(|fault| {
+            if fault.spoils_connection() || !tracker.has_open_scratch() {
+                tracker.close_scratch();
             }
-        }
+            self.report(fault, &tracker.path)
+        })
+    }
+
+    /// Says what a statement does. Blocks.
+    ///
+    /// # Errors
+    /// [`Error::Failed`] if SQLite cannot compile it, and [`Error::Invalid`] if it is not supported.
+    pub fn plan(&self, statement: &str) -> Result<Arc<Plan>, Error> {
+        self.planner()?.plan(statement.trim())
+    }
+
+    /// The same without blocking, for a statement that was planned recently.
+    pub fn cached_plan(&self, statement: &str) -> Option<Arc<Plan>> {
+        self.planner().ok()?.cached(statement.trim())
+    }
+
+    /// Runs a statement whose plan is [`Plan::Describe`]. Blocks.
+    ///
+    /// # Errors
+    /// As for [`Database::plan`].
+    pub fn describe(&self, query: &Query<'_>) -> Result<Answer, Error> {
+        self.planner()?.describe(query)
+    }
+
+    fn planner(&self) -> Result<&Planner, Error> {
+        self.0.layout.planner.as_ref().ok_or_else(Error::no_database)
+    }
+
+    /// The first rows of `[database]` that are set aside. Blocks.
+    ///
+    /// # Errors
+    /// As for [`Database::query`].
+    pub fn set_aside(&self, limit: u32) -> Result<Vec<SetAside>, Error> {
+        let Some(schema) = &self.0.shared.tables.schema else { return Ok(Vec::new()) };
+        let rows = self.read(|| true, |connection| Ok(aside::list(&connection.sqlite, limit)?))?;
+        let named = |(table, key, reason): (u32, String, String)| {
+            Some(SetAside { table: schema.tables.get(table as usize)?.name.clone(), key, reason })
+        };
+        Ok(rows.into_iter().filter_map(named).collect())
+    }
+
+    /// Whether the published rows of these tables are certainly still those of this [version](Self::version). It does not wait.
+    pub fn is_unchanged(&self, tables: &[usize], since: u64) -> bool {
+        let moment = self.0.shared.reader.moment();
+        let state = self.0.shared.state.borrow();
+        state.includes(moment) && version(&state.versions, tables) == since
     }
 
     /// Whether this writer's rows are loaded, so that other turns wait for it. It should not queue behind them.
@@ -202,9 +303,14 @@ impl Database {
         }
     }
 
-    /// The declared tables. Other functions name a table by its index here.
+    /// Its tables and its schema.
+    pub fn layout(&self) -> &Layout {
+        &self.0.layout
+    }
+
+    /// See [`Layout::tables`].
     pub fn tables(&self) -> &[Table] {
-        &self.0.shared.tables
+        self.0.layout.tables()
     }
 
     /// A number that grows whenever one of these tables changes.

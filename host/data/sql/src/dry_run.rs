@@ -1,20 +1,17 @@
 //! Tries a statement without a node.
 
-use std::{
-    path::Path,
-    time::{Duration, Instant},
-};
+use std::{path::Path, time::Duration};
 
-use numax_policy::tables::Table;
 use rusqlite::OpenFlags;
 
 use crate::{
     connection::Connection,
-    error::{Error, QueryFault},
-    query::{Answer, Query},
-    schema::Statements,
+    error::Error,
+    layout::Layout,
+    query::{Answer, Environment, Query},
     shared::Target,
-    sqlite,
+    sqlite, statement,
+    stored::loader,
 };
 
 /// Only a statement that generates its own rows can take this long on empty tables.
@@ -24,20 +21,19 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 ///
 /// # Errors
 /// [`Error::Invalid`] if a node would refuse the statement, and [`Error::Interrupted`] after two seconds.
-pub fn dry_run(tables: &[Table], statement: &str) -> Result<Answer, Error> {
+pub fn dry_run(layout: &Layout, statement: &str) -> Result<Answer, Error> {
     let target = Target { path: Path::new(":memory:").into(), analyses: 0 };
     let create = || {
         let sqlite = sqlite::open(&target.path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
-        tables.iter().try_for_each(|table| sqlite.execute_batch(&Statements::new(table).create))?;
-        Connection::guarded(sqlite, &target, tables)
+        if layout.tables.schema.is_some() {
+            loader::prepare(&sqlite)?;
+        }
+        layout.tables.create().try_for_each(|statement| sqlite.execute_batch(&statement))?;
+        Connection::guarded(sqlite, &target, &layout.tables)
     };
-    let cannot_create = |error: String| Error::Unavailable(format!("cannot create the tables: {error}"));
-    let mut connection = create().map_err(|error| cannot_create(error.to_string()))?;
-    let query = Query::first_rows(statement, 1);
-    let began = Instant::now();
-    let answer = connection.limited(move || began.elapsed() < TIMEOUT, |it| it.query(&query));
-    answer.map_err(|fault| match fault {
-        QueryFault::Failed(error) => error,
-        QueryFault::Damaged(damage) => cannot_create(damage),
-    })
+    let mut connection =
+        create().map_err(|error| Error::Unavailable(format!("cannot create the tables: {error}")))?;
+    let environment = Environment { now_ms: Some(0), seed: Some(0), ..Environment::default() };
+    let query = Query { environment, ..Query::first_rows(statement, 1) };
+    Ok(connection.limited(statement::within(TIMEOUT), |it| it.query(&query))?)
 }

@@ -1,6 +1,7 @@
 //! Errors of queries and of the follower.
 
 use numax_crdt::{ApplyError, CodecError};
+use numax_policy::Capability;
 use numax_replica::DraftError;
 use rusqlite::ErrorCode;
 
@@ -16,6 +17,22 @@ pub enum Error {
     /// The tables cannot be read now. A later attempt may succeed.
     #[error("{0}")]
     Unavailable(String),
+    /// SQLite has refused a statement on a `[database]`, which has changed nothing.
+    #[error("{message}")]
+    Failed {
+        /// SQLite's extended result code.
+        code: u32,
+        /// SQLite's message.
+        message: String,
+        /// Whether the statement asks to roll the open transaction back, as `OR ROLLBACK` does.
+        ends_transaction: bool,
+    },
+    /// The statement needs the time or random numbers, and its environment has none.
+    #[error("this statement cannot read the clock or random numbers; pass the value as a parameter")]
+    Ungranted(Capability),
+    /// The statement stores something, but its draft takes only removals.
+    #[error("the module's storage is full")]
+    Full,
 }
 
 impl Error {
@@ -23,6 +40,12 @@ impl Error {
     #[must_use]
     pub fn catching_up() -> Self {
         Self::Unavailable("the SQL tables are catching up or being rebuilt; try again".to_string())
+    }
+
+    /// The error for a statement of a module without a `[database]`.
+    #[must_use]
+    pub fn no_database() -> Self {
+        Self::Invalid("the module has no database; declare one under [database] in its policy".to_string())
     }
 
     pub(crate) fn closed() -> Self {
@@ -44,9 +67,50 @@ impl QueryFault {
         Self::Failed(Error::Invalid(message.into()))
     }
 
+    /// Keeps SQLite's code for an error that a guest's statement has caused. Drivers need it.
+    pub(crate) fn of_statement(error: rusqlite::Error) -> Self {
+        let found = match &error {
+            rusqlite::Error::SqlInputError { error, .. } | rusqlite::Error::SqliteFailure(error, _) => *error,
+            _ => return error.into(),
+        };
+        match found.code {
+            ErrorCode::ConstraintViolation | ErrorCode::TypeMismatch | ErrorCode::Unknown => {
+                Self::Failed(Error::Failed {
+                    code: found.extended_code.get().unsigned_abs(),
+                    message: Refusal::from(error).0,
+                    ends_transaction: false,
+                })
+            }
+            _ => error.into(),
+        }
+    }
+
     /// Whether the connection must not be used again. An interruption can hit SQLite at any allocation.
     pub(crate) fn spoils_connection(&self) -> bool {
         matches!(self, Self::Damaged(_) | Self::Failed(Error::Interrupted))
+    }
+}
+
+/// For a connection without a file, which cannot be damaged.
+impl From<QueryFault> for Error {
+    fn from(fault: QueryFault) -> Self {
+        match fault {
+            QueryFault::Failed(error) => error,
+            QueryFault::Damaged(damage) => Self::Unavailable(damage),
+        }
+    }
+}
+
+/// Why a schema is refused.
+#[derive(Debug)]
+pub(crate) struct Refusal(pub String);
+
+impl From<rusqlite::Error> for Refusal {
+    fn from(error: rusqlite::Error) -> Self {
+        match error {
+            rusqlite::Error::SqlInputError { msg, .. } => Self(msg),
+            error => Self(error.to_string()),
+        }
     }
 }
 

@@ -14,7 +14,6 @@ use crate::{
     error::Fault,
     files::Files,
     pool::Pool,
-    schema,
     shared::{Rebuild, Shared, Target, block_on},
     tracker::{REPLACED, Tracker, check_running},
     wal,
@@ -34,7 +33,7 @@ const IDLE_INTERVAL: Duration = Duration::from_millis(500);
 /// Runs until the database or the replica is closed.
 pub(crate) fn run(shared: &Arc<Shared>, pool: &Pool, lock: &WriteLock, replica: Replica, folder: &Path) {
     let _closed = MarkClosed(shared);
-    let declaration = schema::declaration(&shared.tables);
+    let declaration = shared.tables.declaration();
     let files = loop {
         if let Some(files) = Files::claim(folder, &declaration) {
             break files;
@@ -201,6 +200,7 @@ impl Follower<'_> {
             let status = &mut state.status;
             status.rebuilds += u64::from(status.rebuild.take().is_some());
             status.misfits = tracker.writer.misfits;
+            status.set_aside = tracker.writer.set_aside;
             (status.file_bytes, status.wal_bytes) = (tracker.writer.file_bytes + wal_bytes, wal_bytes);
             failure = status.failure.take();
         });

@@ -13,6 +13,7 @@ use rusqlite::{
 };
 
 use crate::{
+    environment,
     schema::{ordinary_tables, quote},
     sqlite::{self, StackLimit},
 };
@@ -30,15 +31,22 @@ const FUNCTIONS: &str = "
     json_remove json_replace json_set json_type json_valid
     bm25 highlight match snippet";
 
+/// More such functions, which libraries use in the schemas and statements of a `[database]`.
+const DATABASE_FUNCTIONS: &str = "
+    json_error_position json_patch json_pretty jsonb jsonb_array jsonb_extract jsonb_group_array jsonb_group_object jsonb_insert
+    jsonb_object jsonb_patch jsonb_remove jsonb_replace jsonb_set unhex";
+
 /// The table-valued functions that a query may call.
 const TABLE_FUNCTIONS: [&str; 2] = ["json_each", "json_tree"];
 
 const ONLY_SELECT: &str =
     "only SELECT statements are allowed; to change a row, write the value that it comes from";
+const ONLY_QUERIES: &str =
+    "only SELECT statements are allowed here; the module can write with `database.execute`";
 const ONLY_DECLARED: &str =
-    "a query can read only the tables that the module's policy declares under [tables]";
+    "a query can read only the tables that the module's policy declares under [tables] or [database]";
 
-const TOO_DEEP: &str =
+pub(crate) const TOO_DEEP: &str =
     "the query is nested too deeply once its WITH clauses and subqueries are expanded; simplify it";
 
 /// The declared tables that a statement reads, or why it is refused.
@@ -65,18 +73,25 @@ pub(crate) struct Guard {
     authorizer: Arc<Mutex<Authorizer>>,
     /// What a program may open, with the declared table that it belongs to.
     allowed: HashMap<Object, Option<usize>>,
+    only_select: &'static str,
 }
 
 impl Guard {
-    pub(crate) fn install(connection: &mut Connection, tables: &[Table]) -> rusqlite::Result<Self> {
+    /// `searches` has the name of each table's full-text table, and the tables from `declared` on are those of a `[database]`.
+    pub(crate) fn install(
+        connection: &mut Connection,
+        tables: &[Table],
+        declared: usize,
+        searches: impl Iterator<Item = Option<String>>,
+    ) -> rusqlite::Result<Self> {
         let mut allowed = HashMap::new();
         let mut allow_virtual = |name: &str, table| {
             let opened = opened_by(connection, &format!("SELECT * FROM {}", quote(name)));
             opened.map(|opened| allowed.extend(opened.into_iter().map(|object| (object, table))))
         };
         TABLE_FUNCTIONS.into_iter().try_for_each(|name| allow_virtual(name, None))?;
-        for (index, table) in tables.iter().enumerate() {
-            table.search_table().map_or(Ok(()), |name| allow_virtual(&name, Some(index)))?;
+        for (index, search) in searches.enumerate() {
+            search.map_or(Ok(()), |name| allow_virtual(&name, Some(index)))?;
         }
         let owners: HashMap<String, usize> = tables
             .iter()
@@ -95,11 +110,17 @@ impl Guard {
 
         let authorizer = Arc::new(Mutex::new(Authorizer::default()));
         let state = authorizer.clone();
+        let stored: Vec<String> = tables.iter().skip(declared).map(|table| table.name.clone()).collect();
+        let only_select = if stored.is_empty() { ONLY_SELECT } else { ONLY_QUERIES };
         connection.authorizer(Some(move |context: AuthContext<'_>| {
             let mut state = state.lock();
             // A search can name any function as its `rank`, which FTS5 then compiles into a statement of its own.
-            let is_checked = state.active || matches!(context.action, AuthAction::Function { .. });
-            match is_checked.then(|| refusal(&context.action)).flatten() {
+            let is_checked = match context.action {
+                // The planner has checked the triggers of the schema, and the others are the host's.
+                AuthAction::Function { .. } => state.active || context.accessor.is_none(),
+                _ => state.active,
+            };
+            match is_checked.then(|| refusal(&context.action, &stored, only_select)).flatten() {
                 Some(reason) => {
                     if state.active {
                         state.refusal.get_or_insert(reason);
@@ -109,7 +130,7 @@ impl Guard {
                 None => Authorization::Allow,
             }
         }))?;
-        Ok(Self { authorizer, allowed })
+        Ok(Self { authorizer, allowed, only_select })
     }
 
     /// Compiles a statement without running it. Compiling it again later goes no deeper, so only this needs a stack limit.
@@ -126,7 +147,7 @@ impl Guard {
         let statement = connection.prepare_cached(sql)?;
         // The authorizer is not asked about EXPLAIN and VACUUM.
         if !statement.readonly() || statement.is_explain() != 0 || statement.column_count() == 0 {
-            return Ok(Err(ONLY_SELECT.to_string()));
+            return Ok(Err(self.only_select.to_string()));
         }
         let mut tables = Vec::new();
         for object in opened_by(connection, sql)? {
@@ -141,18 +162,44 @@ impl Guard {
     }
 }
 
-fn refusal(action: &AuthAction<'_>) -> Option<String> {
+/// `stored` has the names of the tables of a `[database]`.
+fn refusal(action: &AuthAction<'_>, stored: &[String], only_select: &str) -> Option<String> {
     match action {
         // The compiler can descend through the parts of a compound SELECT without allocating.
         AuthAction::Select if sqlite::is_too_deep() => Some(TOO_DEEP.to_string()),
-        AuthAction::Select | AuthAction::Recursive | AuthAction::Read { .. } => None,
-        AuthAction::Function { function_name } => {
-            let is_allowed =
-                FUNCTIONS.split_ascii_whitespace().any(|name| name.eq_ignore_ascii_case(function_name));
-            (!is_allowed).then(|| format!("a query cannot call {function_name}(); compute the value in the module and pass it as a parameter"))
+        AuthAction::Read { table_name, column_name: "ROWID" }
+            if stored.iter().any(|name| name == table_name) =>
+        {
+            Some(no_rowid(table_name))
         }
-        _ => Some(ONLY_SELECT.to_string()),
+        AuthAction::Select | AuthAction::Recursive | AuthAction::Read { .. } => None,
+        AuthAction::Function { function_name } => refuse_function(function_name, !stored.is_empty()),
+        _ => Some(only_select.to_string()),
     }
+}
+
+pub(crate) fn no_rowid(table: &str) -> String {
+    format!("the rowid of {table} differs between nodes; use its primary key")
+}
+
+/// Whether a function's result depends only on its arguments.
+pub(crate) fn is_pure(function: &str) -> bool {
+    lists(FUNCTIONS, function) || lists(DATABASE_FUNCTIONS, function)
+}
+
+pub(crate) fn refuse_function(name: &str, has_database: bool) -> Option<String> {
+    let is_allowed = match has_database {
+        true => is_pure(name) || lists(environment::FUNCTIONS, name),
+        false => lists(FUNCTIONS, name),
+    };
+    (!is_allowed).then(|| {
+        format!("a query cannot call {name}(); compute the value in the module and pass it as a parameter")
+    })
+}
+
+/// Whether a word is among these, in any case.
+pub(crate) fn lists(words: &str, word: &str) -> bool {
+    words.split_ascii_whitespace().any(|listed| listed.eq_ignore_ascii_case(word))
 }
 
 /// Lists the tables and indexes that a statement's program opens.

@@ -8,6 +8,7 @@
 //! - Searching: `words` splits texts and search terms into tokens.
 //! - Reading: `pool` lends a `connection`, which runs a statement after `guard` has accepted it.
 //! - Reading in a turn that has written: `write_lock` lends the `scratch` connection, into which `tracker` loads the turn's `view`.
+//! - Writing from a turn: `stored` has the tables of `[database]`, and `environment` the clock and random numbers of their statements.
 //!
 //! docs/design/sql.md gives the reasons.
 
@@ -19,6 +20,7 @@ mod columns;
 mod connection;
 mod database;
 mod dry_run;
+mod environment;
 mod error;
 mod files;
 mod follower;
@@ -26,6 +28,7 @@ mod follower;
 pub mod fuzz;
 mod guard;
 mod json;
+mod layout;
 mod math_functions;
 mod pool;
 mod query;
@@ -36,6 +39,9 @@ mod shared;
 mod source;
 #[allow(unsafe_code, reason = "rusqlite has no safe interface to SQLite's allocator and clock")]
 mod sqlite;
+mod statement;
+mod stored;
+mod tables;
 mod text_functions;
 #[allow(unsafe_code, reason = "rusqlite has no safe interface to the tokenizers of FTS5")]
 mod tokenizer;
@@ -50,6 +56,14 @@ pub use database::Database;
 pub use dry_run::dry_run;
 pub use error::Error;
 pub use files::remove;
-pub use query::{Answer, MAX_BYTES, MAX_ROWS, Query, Value};
+pub use layout::Layout;
+pub use query::{Answer, Environment, MAX_BYTES, MAX_ROWS, Query, Value};
 pub use shared::{CATCH_UP_TIMEOUT, Rebuild, Status};
+pub use stored::{
+    execute::Executed,
+    format::{PRESENCE, decode_cell, decode_key, encode_cell, encode_key},
+    ids::{IdClock, IdSource, counter_field, find_slot, take_slot},
+    loader::aside::SetAside,
+    planner::{Control, Plan, Write},
+};
 pub use view::View;

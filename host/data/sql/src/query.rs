@@ -59,7 +59,20 @@ impl Value {
     }
 }
 
-/// One SELECT statement with its parameters and limits.
+/// What a statement can read besides rows. A module without a `[database]` has none.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Environment {
+    /// The time in Unix milliseconds, if the statement may read it.
+    pub now_ms: Option<u64>,
+    /// The seed of its random numbers, if it may have any.
+    pub seed: Option<u128>,
+    /// The result of `last_insert_rowid()`.
+    pub last_id: i64,
+    /// The result of `changes()`.
+    pub changes: u64,
+}
+
+/// One statement with its parameters and limits.
 #[derive(Debug, Clone, Copy)]
 pub struct Query<'a> {
     /// The text of the statement.
@@ -72,12 +85,21 @@ pub struct Query<'a> {
     pub truncate: bool,
     /// A result with more bytes is an error.
     pub max_bytes: usize,
+    /// What it can read besides rows, if the module has a `[database]`.
+    pub environment: Environment,
 }
 
 impl<'a> Query<'a> {
     /// A query with the limits [`MAX_ROWS`] and [`MAX_BYTES`].
     pub fn new(statement: &'a str, parameters: &'a [Value]) -> Self {
-        Self { statement, parameters, max_rows: MAX_ROWS, truncate: false, max_bytes: MAX_BYTES }
+        Self {
+            statement,
+            parameters,
+            max_rows: MAX_ROWS,
+            truncate: false,
+            max_bytes: MAX_BYTES,
+            environment: Environment::default(),
+        }
     }
 
     /// A query without parameters that stops after `rows` rows.
@@ -87,10 +109,12 @@ impl<'a> Query<'a> {
 }
 
 /// The result of a query.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct Answer {
     /// The names of the columns.
     pub columns: Vec<String>,
+    /// Their declared types, if the module has a `[database]`. That of an expression is empty.
+    pub types: Vec<String>,
     /// One list for each row, with one value for each column.
     pub rows: Vec<Vec<Value>>,
     /// The declared tables that the query reads, as sorted indexes into [`Database::tables`](crate::Database::tables). An `each`

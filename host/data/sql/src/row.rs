@@ -8,6 +8,7 @@ use crate::{
     columns::{Cells, Content, scalars},
     query::Value,
     schema::{self, Statements},
+    stored::loader::Loader,
 };
 
 /// What [`write`] found and did.
@@ -38,6 +39,21 @@ pub(crate) fn write<'a>(
         changed,
         misfits: cells.map(|cells| cells.misfits).unwrap_or_default(),
     })
+}
+
+/// The same for a table of `[database]`, which has this index in its schema. Returns by how many rows the table has grown.
+pub(crate) fn load(
+    connection: &Connection,
+    loader: &mut Loader,
+    (index, table): (usize, &Table),
+    id: &RowId,
+    content: Option<&Content>,
+) -> Result<i64> {
+    let key = String::from_utf8_lossy(table.id_of(id.key.as_bytes()).unwrap_or_default());
+    match content {
+        Some(Content::Fields(fields)) => loader.put(connection, index, &key, fields),
+        _ => loader.put(connection, index, &key, &[]),
+    }
 }
 
 /// An id, field or element is text. Only a legacy guest can write one that is not UTF-8, and that one is a blob.

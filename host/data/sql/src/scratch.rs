@@ -12,11 +12,18 @@ use crate::{
     changes::{Changes, RowId, has_row_per_entry},
     columns::Content,
     connection::Connection,
-    error::Fault,
+    error::{Error, Fault, QueryFault},
+    query::Query,
     row,
     schema::Statements,
     shared::{Shared, Target},
-    source,
+    source, statement,
+    stored::{
+        execute::{Executed, Execution},
+        ids::IdSource,
+        loader::{Loader, Mode},
+        planner::Write,
+    },
     view::View,
 };
 
@@ -25,6 +32,7 @@ pub(crate) struct Scratch {
     pub connection: Connection,
     shared: Arc<Shared>,
     statements: Vec<Statements>,
+    loader: Option<Loader>,
     /// The writes of the draft that was loaded last.
     written: WriteMark,
     /// Its undecided rows. Nothing says when their content changes, so the next load reads them again.
@@ -36,7 +44,8 @@ impl Scratch {
         Ok(Self {
             connection: Connection::open_scratch(target, &shared.tables)?,
             shared: shared.clone(),
-            statements: shared.tables.iter().map(Statements::new).collect(),
+            statements: shared.tables.declared().iter().map(Statements::new).collect(),
+            loader: shared.tables.schema.as_ref().map(|schema| Loader::new(schema, Mode::Scratch)),
             written: WriteMark::default(),
             undecided: Changes::default(),
         })
@@ -64,7 +73,7 @@ impl Scratch {
 
     /// Returns the rows that the caller must load for this view, and how many of them the draft has changed since the last call.
     pub(crate) fn outdated_rows(&mut self, view: &View<'_>) -> (Changes, usize) {
-        let tables = &self.shared.tables;
+        let tables = &self.shared.tables.all;
         let mut rows = Changes::default();
         view.draft.written_since(&mut self.written, |kind, key, row| rows.add_row(tables, kind, key, row));
         let own = rows.len();
@@ -86,7 +95,7 @@ impl Scratch {
         published: &mut Draft,
         row: &RowId,
     ) -> Result<Option<Content>, Fault> {
-        let table = &self.shared.tables[row.table];
+        let table = &self.shared.tables.all[row.table];
         let entry = has_row_per_entry(table).then_some(&row.entry[..]);
         let is_private =
             self.undecided.contains(row) || view.draft.has_written(table.source.kind(), &row.key, entry);
@@ -98,12 +107,53 @@ impl Scratch {
         &mut self,
         rows: impl IntoIterator<Item = (RowId, Option<Content>)>,
     ) -> Result<(), Fault> {
-        self.connection.with_large_rows(|sqlite| {
+        let sqlite = &self.connection.sqlite;
+        let tables = &self.shared.tables;
+        statement::with_large_rows(sqlite, || {
             for (id, content) in rows {
-                let table = &self.shared.tables[id.table];
-                row::write(sqlite, table, &self.statements[id.table], &id, content.as_ref(), false)?;
+                let table = &tables.all[id.table];
+                match self.loader.as_mut().zip(tables.stored(id.table)) {
+                    Some((loader, index)) => {
+                        _ = row::load(sqlite, loader, (index, table), &id, content.as_ref())?
+                    }
+                    None => {
+                        _ = row::write(
+                            sqlite,
+                            table,
+                            &self.statements[id.table],
+                            &id,
+                            content.as_ref(),
+                            false,
+                        )?
+                    }
+                }
             }
             Ok(())
         })
+    }
+
+    /// Call this after the last [`Scratch::load`] before a statement.
+    pub(crate) fn settle(&mut self) -> Result<(), Fault> {
+        let Some(loader) = &mut self.loader else { return Ok(()) };
+        let sqlite = &self.connection.sqlite;
+        statement::with_large_rows(sqlite, || Ok(loader.settle(sqlite).map(drop)?))
+    }
+
+    /// Runs a statement that writes. The view must be loaded.
+    pub(crate) fn execute(
+        &mut self,
+        draft: &mut Draft,
+        (plan, query): (&Write, &Query<'_>),
+        ids: IdSource<'_>,
+        keep_going: impl FnMut() -> bool + Send + 'static,
+    ) -> Result<Executed, QueryFault> {
+        let Some((schema, loader)) = self.shared.tables.schema.as_ref().zip(self.loader.as_mut()) else {
+            return Err(QueryFault::Failed(Error::no_database()));
+        };
+        let execution = Execution { schema, loader, draft, plan, ids, before: Vec::new() };
+        let executed = execution.run(&self.connection.sqlite, query, keep_going)?;
+        // The connection has these rows now, and must lose them before another turn uses it.
+        draft.written_since(&mut self.written, |_, _, _| {});
+        Ok(executed)
     }
 }

@@ -12,11 +12,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use numax_policy::tables::Table;
 use numax_replica::{Moment, Reader};
 use tokio::sync::watch;
 
-use crate::{error::Error, wal};
+use crate::{error::Error, tables::Tables, wal};
 
 /// How long a statement waits for the tables to catch up. They need more than milliseconds only for a rebuild.
 pub const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,6 +36,8 @@ pub struct Status {
     pub lag: Duration,
     /// How many of the current values do not fit their column's type.
     pub misfits: u64,
+    /// How many rows of `[database]` are set aside, because they break a rule.
+    pub set_aside: u64,
     /// The size of the database file and its write-ahead log.
     pub file_bytes: u64,
     /// The part of `file_bytes` that the write-ahead log takes.
@@ -102,7 +103,7 @@ pub(crate) fn version(versions: &[u64], tables: &[usize]) -> u64 {
 }
 
 pub(crate) struct Shared {
-    pub tables: Vec<Table>,
+    pub tables: Tables,
     pub reader: Reader,
     pub state: watch::Sender<State>,
     pub follower: OnceLock<Thread>,
@@ -114,11 +115,11 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    pub(crate) fn new(tables: &[Table], reader: Reader) -> Self {
+    pub(crate) fn new(tables: &Tables, reader: Reader) -> Self {
         Self {
-            tables: tables.to_vec(),
+            tables: tables.clone(),
             reader,
-            state: watch::Sender::new(State { versions: vec![0; tables.len()], ..State::default() }),
+            state: watch::Sender::new(State { versions: vec![0; tables.all.len()], ..State::default() }),
             follower: OnceLock::new(),
             max_file_bytes: AtomicU64::new(u64::MAX),
             urgent: AtomicBool::new(false),

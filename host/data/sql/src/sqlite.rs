@@ -1,4 +1,4 @@
-//! Process-wide settings of SQLite: heap and stack limits for each query, and no clock.
+//! Process-wide settings of SQLite: heap and stack limits for each query, and no clock of its own.
 //!
 //! SQLite's own heap limit covers the whole process, so one module's query could starve the others. The allocator here wraps
 //! SQLite's default one, and counts for each thread instead. It also fails once a query must stop. That interrupts code which
@@ -47,6 +47,8 @@ thread_local! {
     static MUST_STOP: RefCell<Option<MustStop>> = const { RefCell::new(None) };
     static STOPPED: Cell<bool> = const { Cell::new(false) };
     static ALLOCATIONS: Cell<u32> = const { Cell::new(0) };
+    /// The time that statements on this thread see, in Unix milliseconds.
+    static CLOCK: Cell<Option<u64>> = const { Cell::new(None) };
     static CLOCK_REQUESTED: Cell<bool> = const { Cell::new(false) };
     /// The address at which the current [`StackLimit`] began.
     static STACK_START: Cell<Option<usize>> = const { Cell::new(None) };
@@ -136,7 +138,19 @@ pub(crate) fn must_stop() -> bool {
     STOPPED.get()
 }
 
-/// Whether a statement on this thread has asked for the current time under the current [`Budget`].
+/// Gives the statements on this thread a time, or takes it away.
+pub(crate) fn set_clock(now_ms: Option<u64>) {
+    CLOCK.set(now_ms);
+    CLOCK_REQUESTED.set(false);
+}
+
+/// Sets the result of `last_insert_rowid()`.
+pub(crate) fn set_last_id(connection: &Connection, id: i64) {
+    // SAFETY: the connection is open, and only this thread uses it.
+    unsafe { ffi::sqlite3_set_last_insert_rowid(connection.handle(), id) }
+}
+
+/// Whether a statement on this thread has asked in vain for the current time under the current [`Budget`].
 pub(crate) fn was_clock_requested() -> bool {
     CLOCK_REQUESTED.get()
 }
@@ -166,7 +180,7 @@ fn register_vfs() -> Option<()> {
     // SAFETY: a null name selects the default, which lives as long as the process.
     let mut vfs = *unsafe { ffi::sqlite3_vfs_find(ptr::null()).as_ref() }?;
     vfs.zName = VFS.as_ptr();
-    vfs.xCurrentTimeInt64 = Some(refuse_clock);
+    vfs.xCurrentTimeInt64 = Some(read_clock);
     // SAFETY: the copy and its name are never freed.
     succeeded(unsafe { ffi::sqlite3_vfs_register(Box::leak(Box::new(vfs)), 0) })
 }
@@ -214,7 +228,13 @@ unsafe extern "C" fn counted_realloc(block: *mut c_void, bytes: c_int) -> *mut c
     }
 }
 
-extern "C" fn refuse_clock(_: *mut ffi::sqlite3_vfs, _: *mut ffi::sqlite3_int64) -> c_int {
-    CLOCK_REQUESTED.set(true);
-    ffi::SQLITE_ERROR
+unsafe extern "C" fn read_clock(_: *mut ffi::sqlite3_vfs, julian_ms: *mut ffi::sqlite3_int64) -> c_int {
+    const UNIX_EPOCH_MS: i64 = 210_866_760_000_000;
+    let Some(now_ms) = CLOCK.get() else {
+        CLOCK_REQUESTED.set(true);
+        return ffi::SQLITE_ERROR;
+    };
+    // SAFETY: SQLite passes a valid pointer.
+    unsafe { julian_ms.write(UNIX_EPOCH_MS.saturating_add_unsigned(now_ms)) };
+    ffi::SQLITE_OK
 }

@@ -22,7 +22,6 @@ use crate::{
     changes::{Changes, RowId},
     columns::Content,
     error::Fault,
-    schema,
     scratch::Scratch,
     shared::{Rebuild, Shared},
     source,
@@ -118,7 +117,7 @@ impl Tracker {
     pub(crate) fn build(path: &Path, shared: &Arc<Shared>, replica: &Replica) -> Result<Self, Fault> {
         let mut tracker = Self::new(path, Writer::create(path, shared)?, shared, replica);
         let mut rows = 0;
-        for (index, table) in shared.tables.iter().enumerate() {
+        for (index, table) in shared.tables.all.iter().enumerate() {
             let report = |rows| {
                 let progress = Rebuild { table: table.name.clone(), tables_done: index, rows };
                 shared.update_quietly(|state| state.status.rebuild = Some(progress));
@@ -157,7 +156,7 @@ impl Tracker {
             replacements: moment.replacements,
             shared: shared.clone(),
             replica: replica.clone(),
-            declaration: schema::declaration(&shared.tables),
+            declaration: shared.tables.declaration(),
             draft,
             notices,
             noted,
@@ -266,7 +265,7 @@ impl Tracker {
     fn note(&mut self, notice: &Applied) -> Result<(), Fault> {
         // A notice without a dot is a state transfer, which the next pause detects.
         if let Some(dot) = notice.dot.filter(|_| notice.position > self.noted_position) {
-            self.changes.add_notice(&self.shared.tables, notice)?;
+            self.changes.add_notice(&self.shared.tables.all, notice)?;
             self.noted.advance(dot);
         }
         Ok(())
@@ -284,7 +283,7 @@ impl Tracker {
                 let batch = Batch::decode(bytes)?;
                 if wanted.covers(batch.dot()) {
                     self.noted.advance(batch.dot());
-                    self.changes.add_batch(&self.shared.tables, &batch);
+                    self.changes.add_batch(&self.shared.tables.all, &batch);
                 }
             }
             if self.changes.bytes() >= CHANGES_BYTES {
@@ -309,7 +308,7 @@ impl Tracker {
 
     /// Reads a row into the buffer. Reading is much faster than writing, so the tracker gains on the committer meanwhile.
     fn read(&mut self, row: RowId) -> Result<(), Fault> {
-        let content = source::read(&mut self.draft, &self.shared.tables[row.table], &row)?;
+        let content = source::read(&mut self.draft, &self.shared.tables.all[row.table], &row)?;
         self.buffer_bytes += row.bytes() + content.as_ref().map_or(0, Content::bytes);
         self.buffer.push((row, content));
         Ok(())
@@ -370,6 +369,7 @@ impl Tracker {
                 replica.paused(|paused| self.read_for_scratch(paused, &scratch, view, &mut rows))?;
         }
         scratch.load(rows)?;
+        scratch.settle()?;
         self.scratch = Some(scratch);
         Ok(Loaded { is_complete, own_rows })
     }

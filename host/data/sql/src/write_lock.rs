@@ -110,6 +110,13 @@ impl WriteLock {
         self.lease.lock().is_some_and(|lease| lease.writer == Some(writer) && lease.rows >= MIN_LEASED_ROWS)
     }
 
+    /// Counts the rows that a statement of this writer has changed. It must have the lock.
+    pub(crate) fn add_rows(&self, writer: WriterId, rows: usize) {
+        if let Some(lease) = self.lease.lock().as_mut().filter(|lease| lease.writer == Some(writer)) {
+            lease.rows += rows;
+        }
+    }
+
     /// Ends the lease of this writer, or any lease.
     pub(crate) fn end_lease(&self, writer: Option<WriterId>) {
         if let Some(lease) = &mut *self.lease.lock()

@@ -18,6 +18,10 @@ use crate::{
     schema::{self, Statements, quote},
     shared::Shared,
     sqlite,
+    stored::{
+        cache,
+        loader::{self, Loader, Mode, aside},
+    },
     wal::Wal,
 };
 
@@ -27,9 +31,9 @@ const PAGE_BYTES: u64 = 4096;
 const SETTINGS: &str = "
     PRAGMA cache_size = -16384; PRAGMA temp_store = MEMORY; PRAGMA cell_size_check = ON; PRAGMA analysis_limit = 1000;";
 
-/// A new file needs no journal, because it is not used before it has a state row. With `auto_vacuum`, removals shrink it.
+/// A new file needs no journal on disk, because it is not used before it has a state row. With `auto_vacuum`, removals shrink it.
 const BUILDING: &str = "
-    PRAGMA page_size = 4096; PRAGMA auto_vacuum = FULL; PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF;";
+    PRAGMA page_size = 4096; PRAGMA auto_vacuum = FULL; PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF;";
 
 /// Commits do not sync. Checkpoints do, or a power cut could leave a file that looks intact and is not.
 /// [`Wal`] runs the checkpoints.
@@ -53,8 +57,8 @@ pub(crate) struct Committed {
     pub analyzed: bool,
 }
 
+#[derive(Default)]
 struct TableWriter {
-    statements: Statements,
     rows: i64,
     /// The rows when the statistics were last updated.
     analyzed_rows: i64,
@@ -67,6 +71,9 @@ pub(crate) struct Writer {
     connection: Connection,
     shared: Arc<Shared>,
     tables: Vec<TableWriter>,
+    /// One for each table of `[tables]`.
+    statements: Vec<Statements>,
+    loader: Option<Loader>,
     /// The file is new, so [`Writer::write`] gets each row once.
     building: bool,
     max_file_bytes: u64,
@@ -74,6 +81,7 @@ pub(crate) struct Writer {
     logged_misfits: HashSet<(usize, String)>,
     pub wal: Wal,
     pub misfits: u64,
+    pub set_aside: u64,
     pub file_bytes: u64,
 }
 
@@ -83,8 +91,8 @@ impl Writer {
         let mut writer = Self::connect(path, shared, true)?;
         writer.begin()?;
         writer.connection.execute_batch(schema::INTERNAL)?;
-        for (table, state) in shared.tables.iter().zip(&writer.tables) {
-            writer.connection.execute_batch(&state.statements.create)?;
+        shared.tables.create().try_for_each(|statement| writer.connection.execute_batch(&statement))?;
+        for table in &shared.tables.all {
             // This creates the tables for statistics, so the schema never changes later.
             writer.connection.execute_batch(&format!("ANALYZE main.{}", quote(&table.name)))?;
         }
@@ -109,8 +117,7 @@ impl Writer {
         let mut writer = Self::connect(path, shared, false)?;
         let sql = "SELECT generation, vector FROM _state WHERE declaration = ?";
         let read = |row: &rusqlite::Row<'_>| Ok((row.get::<_, i64>(0)?, row.get::<_, Vec<u8>>(1)?));
-        let found =
-            writer.connection.query_row(sql, [schema::declaration(&shared.tables)], read).optional()?;
+        let found = writer.connection.query_row(sql, [shared.tables.declaration()], read).optional()?;
         let (generation, vector) = found.ok_or(Fault::Stale("the last rebuild did not finish"))?;
         let vector =
             VersionVector::decode(vector.into()).map_err(|error| Fault::Damaged(error.to_string()))?;
@@ -126,28 +133,31 @@ impl Writer {
         connection.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false)?;
         connection.execute_batch(if building { BUILDING } else { FOLLOWING })?;
         connection.execute_batch(SETTINGS)?;
-        connection.set_prepared_statement_cache_capacity(schema::statement_count(&shared.tables) + 16);
-        let new = |table| TableWriter {
-            statements: Statements::new(table),
-            rows: 0,
-            analyzed_rows: 0,
-            changed: false,
-        };
+        let mut statements = schema::statement_count(shared.tables.declared()) + 16;
+        if let Some(schema) = &shared.tables.schema {
+            loader::prepare(&connection)?;
+            statements += cache::statement_count(schema);
+        }
+        connection.set_prepared_statement_cache_capacity(statements);
+        let mode = if building { Mode::Building } else { Mode::Following };
         Ok(Self {
             connection,
             shared: shared.clone(),
-            tables: shared.tables.iter().map(new).collect(),
+            tables: shared.tables.all.iter().map(|_| TableWriter::default()).collect(),
+            statements: shared.tables.declared().iter().map(Statements::new).collect(),
+            loader: shared.tables.schema.as_ref().map(|schema| Loader::new(schema, mode)),
             building,
             max_file_bytes: u64::MAX,
             logged_misfits: HashSet::new(),
             wal: Wal::of(path),
             misfits: 0,
+            set_aside: 0,
             file_bytes: 0,
         })
     }
 
     fn load_counts(&mut self) -> Result<(), Fault> {
-        for (table, state) in self.shared.tables.iter().zip(&mut self.tables) {
+        for (table, state) in self.shared.tables.all.iter().zip(&mut self.tables) {
             let sql = format!(
                 "SELECT count(*), (SELECT coalesce(max(CAST(stat AS INTEGER)), 0) FROM sqlite_stat1 WHERE tbl = ?) FROM {}",
                 quote(&table.name)
@@ -156,6 +166,9 @@ impl Writer {
                 self.connection.query_row(&sql, [&table.name], |row| Ok((row.get(0)?, row.get(1)?)))?;
         }
         self.misfits = self.number("SELECT coalesce(sum(count), 0) FROM _misfits")?;
+        if self.loader.is_some() {
+            self.set_aside = aside::count(&self.connection)?;
+        }
         self.file_bytes = self.number("PRAGMA page_count")? * PAGE_BYTES;
         Ok(())
     }
@@ -186,9 +199,14 @@ impl Writer {
     pub(crate) fn write(&mut self, id: &RowId, content: Option<&Content>) -> Result<(), Fault> {
         self.begin()?;
         let shared = self.shared.clone();
-        let table = &shared.tables[id.table];
+        let table = &shared.tables.all[id.table];
         let state = &mut self.tables[id.table];
-        let written = row::write(&self.connection, table, &state.statements, id, content, self.building)?;
+        if let Some((loader, index)) = self.loader.as_mut().zip(shared.tables.stored(id.table)) {
+            state.rows += row::load(&self.connection, loader, (index, table), id, content)?;
+            return Ok(());
+        }
+        let written =
+            row::write(&self.connection, table, &self.statements[id.table], id, content, self.building)?;
         state.rows += i64::from(content.is_some()) - i64::from(written.existed);
         state.changed |= written.changed;
 
@@ -247,7 +265,14 @@ impl Writer {
 
     pub(crate) fn commit(&mut self) -> Result<Committed, Fault> {
         let mut committed = Committed::default();
-        for (index, (table, state)) in self.shared.tables.iter().zip(&mut self.tables).enumerate() {
+        if let Some(loader) = &mut self.loader {
+            loader.settle(&self.connection)?;
+            for index in std::mem::take(&mut loader.changed) {
+                self.tables[self.statements.len() + index].changed = true;
+            }
+            self.set_aside = aside::count(&self.connection)?;
+        }
+        for (index, (table, state)) in self.shared.tables.all.iter().zip(&mut self.tables).enumerate() {
             if !std::mem::take(&mut state.changed) {
                 continue;
             }

@@ -132,6 +132,9 @@ pub enum BuildError {
         /// Beside the component.
         beside: PathBuf,
     },
+    /// The schema of the project's database is refused.
+    #[error("{0}")]
+    Schema(numax_runtime::SqlError),
     /// The project has a policy under both of its possible names.
     #[error("the project has two policies, {} and {}; remove one", named.display(), general.display())]
     AmbiguousPolicy {

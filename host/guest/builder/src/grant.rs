@@ -37,7 +37,10 @@ pub fn add<'a>(policy: &str, lines: impl IntoIterator<Item = &'a str>) -> Result
             text = format!("{}\n\n{section}\n", text.trim_end());
         }
     }
-    match Policy::parse(&text, "policy.toml") {
+    // The check does not need the schema of a database.
+    let has_schema = DeTable::parse(&text).is_ok_and(|root| root.get_ref().get("inlined").is_some());
+    let whole = if has_schema { text.clone() } else { format!("{text}\n[inlined]\nschema = \"\"\n") };
+    match Policy::parse(&whole, "policy.toml") {
         Ok(_) => Ok(text),
         Err(error) => Err(error.to_string()),
     }

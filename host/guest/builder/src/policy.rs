@@ -3,8 +3,9 @@
 use crate::wit::write_changed;
 use crate::{BuildError, Project};
 use numax_os::files::with_real_parent;
-use numax_policy::{BUILT, Policy, in_project};
-use numax_runtime::Artifact;
+use numax_policy::database::inline_schema;
+use numax_policy::{BUILT, Policy, PolicyError, in_project};
+use numax_runtime::{Artifact, SqlLayout};
 use sha2::{Digest as _, Sha256};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -50,7 +51,7 @@ pub fn ensure(project: &Project, wasm: &Path) -> Result<PathBuf, BuildError> {
     Ok(path)
 }
 
-/// The text of the project's [`own`] policy. It is checked here: an error in the copy would name a file that nobody should edit.
+/// The text of the project's [`own`] policy, with its schema. It is checked here: an error in the copy would name a file that nobody should edit.
 pub(crate) fn read_own(project: &Project, wasm: &Path) -> Result<Option<String>, BuildError> {
     let [named, general] = in_project(&project.dir, &project.name);
     // With `--out` in the project's folder, the first file is the copy that a build writes.
@@ -59,7 +60,9 @@ pub(crate) fn read_own(project: &Project, wasm: &Path) -> Result<Option<String>,
     }
     let Some(own) = own(project, wasm) else { return Ok(None) };
     let text = numax_text::read(&own).map_err(BuildError::io("read", &own))?;
-    Policy::parse(&text, &own.display().to_string())?;
+    let text = inline_schema(&text, &own).map_err(PolicyError::Invalid)?;
+    let policy = Policy::parse(&text, &own.display().to_string())?;
+    SqlLayout::of(&policy).map_err(BuildError::Schema)?;
     Ok(Some(text))
 }
 

@@ -105,7 +105,7 @@ pub(crate) fn everything() -> String {
 }
 
 /// The worlds that import one interface each.
-pub const IMPORT_WORLDS: [&str; 24] = [
+pub const IMPORT_WORLDS: [&str; 25] = [
     "use-counters",
     "use-pn-counters",
     "use-registers",
@@ -114,6 +114,7 @@ pub const IMPORT_WORLDS: [&str; 24] = [
     "use-lists",
     "use-docs",
     "use-sql",
+    "use-database",
     "use-expiring",
     "use-claims",
     "use-jobs",

@@ -332,6 +332,18 @@ fn advice(can_trap: bool) -> String {
     }
 }
 
+/// What the next attempt of a call does first, so that it meets no conflict again.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Restart {
+    /// The locks that the call took before that of its database, in order. Each has whether it is a cluster lock.
+    pub(crate) locks: Vec<(String, bool)>,
+}
+
+impl Restart {
+    /// How often a request or an attempt of a job starts again.
+    pub(crate) const LIMIT: usize = 3;
+}
+
 /// A run of a guest ended badly. Its open turn has left nothing behind.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -396,6 +408,18 @@ pub enum RunError {
     /// A turn lost its cluster locks to a takeover before it was confirmed.
     #[error("a turn under a cluster lock is rolled back: {0}")]
     LockLost(String),
+    /// A query of the call was out of date when the call wrote to its database. It has what a new start needs, if one is safe.
+    #[error(
+        "a query's result had changed by the time the guest wrote to the database, so the turn is rolled back; run \
+         BEGIN IMMEDIATE before the query to prevent that"
+    )]
+    Conflict(Option<Restart>),
+    /// A turn ended inside a transaction that had written.
+    #[error(
+        "the turn ended inside a database transaction, and is rolled back; run COMMIT or ROLLBACK before the guest responds, \
+         returns, sends a request or waits for a body or a timer"
+    )]
+    OpenTransaction,
     /// Too few nodes store a write.
     #[error(transparent)]
     Copies(#[from] TooFewCopies),

@@ -35,7 +35,7 @@ mod wasi;
 pub use backend::{Backend, ClusterHold, Confirmation, LockRefusal, LockRequest, Unconfirmed};
 pub use bus::{Bus, Copies, CopiesConfig, CopyWait, Flow, Message, PeerState, PeerView};
 pub use deterministic::Deterministic;
-pub use error::{ImportReport, ImportStatus, LoadError, RunError, StartError, TooFewCopies};
+pub use error::{ImportReport, ImportStatus, LoadError, Restart, RunError, StartError, TooFewCopies};
 pub use gate::wait_for_copies;
 pub use grant::{AuditLog, LockMetrics, ModuleCounters, ModuleGrant};
 pub use jobs::JobRunner;
@@ -48,8 +48,8 @@ pub use numax_engine::{
 };
 pub use numax_limits::{Guarantee, Quota, QuotaUse};
 pub use numax_sql::{
-    Answer as SqlAnswer, Error as SqlError, Rebuild, Status as SqlStatus, Value as SqlValue,
-    dry_run as sql_dry_run,
+    Answer as SqlAnswer, Error as SqlError, Layout as SqlLayout, Rebuild, SetAside, Status as SqlStatus,
+    Value as SqlValue, dry_run as sql_dry_run,
 };
 pub use reactive::{EventScript, Prepared, Reactive, ScriptError};
 pub use runtime::{QueryError, Runtime};

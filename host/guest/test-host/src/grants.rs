@@ -2,8 +2,10 @@
 
 use crate::project::find_policy;
 use crate::protocol::{Kind, PolicySource};
+use numax_policy::database::inline_schema;
 use numax_policy::{Policy, Values};
-use numax_runtime::ModuleGrant;
+use numax_runtime::{ModuleGrant, SqlLayout};
+use std::path::Path;
 use std::sync::Arc;
 
 /// The name of every module under test.
@@ -33,7 +35,11 @@ impl Grants {
         let everything = granting_everything(source)?;
         let policy = match (&source.file, &source.text) {
             (Some(file), _) => Some(Policy::load(file)),
-            (None, Some(text)) => Some(Policy::parse(text, "policy.toml")),
+            (None, Some(text)) => {
+                let text =
+                    inline_schema(text, Path::new("policy.toml")).map_err(|error| error.to_string())?;
+                Some(Policy::parse(&text, "policy.toml"))
+            }
             (None, None) => find_policy(&source.near)?.map(|file| Policy::load(&file)),
         };
         let policy = policy.transpose().map_err(|error| error.to_string())?;
@@ -42,6 +48,7 @@ impl Grants {
             return Err("pass a test node either a policy, or tables and queues, not both".to_owned());
         }
         let policy = policy.unwrap_or_else(|| everything.clone()).without_rates();
+        SqlLayout::of(&policy).map_err(|error| error.to_string())?;
         let test = ModuleGrant::new(MODULE.to_owned(), everything.with_declarations_of(&policy), None);
         Ok(Grants {
             handlers: Arc::new(test.with_policy(policy)),

@@ -8,8 +8,8 @@ use numax_jobs::Attempt;
 use numax_limits::metered;
 use numax_policy::Capability;
 use numax_policy::network::{Host, Outbound};
-use numax_runtime::RunError;
 use numax_runtime::native::{Exchange, JobOutcome, Session, SessionError, failure_response, wit};
+use numax_runtime::{Restart, RunError};
 use serde_json::Value;
 
 pub(crate) struct Guest {
@@ -29,7 +29,9 @@ pub(crate) struct Guest {
 }
 
 impl Guest {
-    pub(crate) fn new(node: Id, kind: Kind, session: Session) -> Guest {
+    pub(crate) fn new(node: Id, kind: Kind, mut session: Session) -> Guest {
+        // A native guest cannot start again after a conflict, so it takes the database's lock as after a restart.
+        session.begin_database_call((kind == Kind::Handler).then(Restart::default));
         Guest {
             node,
             kind,

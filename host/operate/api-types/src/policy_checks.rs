@@ -20,7 +20,8 @@ pub struct ChecksQuery {
 /// The results of a module's checks on one node.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct CheckResults {
-    /// In the order of the policy, with the settled checks last. It is empty if the policy has none.
+    /// In the order of the policy, with the settled checks last. If rows of a database are set aside, the failed check
+    /// `_set_aside` follows.
     pub checks: Vec<CheckResult>,
 }
 

@@ -47,6 +47,9 @@ pub struct TablesFacts {
     pub lag_ms: u64,
     /// The number of values that do not fit their column's type.
     pub misfits: u64,
+    /// The number of rows of its database that no statement sees, because they break a rule of the schema.
+    #[serde(default)]
+    pub set_aside: u64,
     /// The number of rebuilds since the tables were opened.
     pub rebuilds: u64,
     /// The size of the database, in bytes.

@@ -154,7 +154,7 @@ fn a_row_can_be_larger_than_a_result() {
     let declaration =
         "[tables.t]\nmaps = 't:*'\ncolumns = { a = 'text', b = 'text', c = 'text', d = 'text', e = 'text' }";
     node.database =
-        numax_sql::Database::open(&node.replica, node.folder.path(), &crate::common::tables(declaration))
+        numax_sql::Database::open(&node.replica, node.folder.path(), crate::common::tables(declaration))
             .unwrap();
     columns.iter().for_each(|column| node.set("t:1", column, &"x".repeat(1 << 20)));
     assert_eq!(node.select("SELECT id, length(e) FROM t"), "'1'|1048576");

@@ -10,9 +10,9 @@ use std::{
 use bytes::Bytes;
 use numax_crdt::{NodeId, TransferState};
 use numax_harness::until;
-use numax_policy::{Policy, tables::Table};
+use numax_policy::Policy;
 use numax_replica::{Ask, Draft, DraftError, PageRequest, Read, Replica, ReplicaConfig, Told};
-use numax_sql::{Answer, Database, Error, Query, Value};
+use numax_sql::{Answer, Database, Error, Layout, Query, Value};
 use numax_store::{MemDisk, MemGenerations, Survives};
 use tempfile::TempDir;
 
@@ -45,9 +45,9 @@ counters = 'views:*'
 pn-counters = 'votes:*'
 ";
 
-pub fn tables(declaration: &str) -> Vec<Table> {
+pub fn tables(declaration: &str) -> Layout {
     let grants = "capabilities = { maps = ['*'], sets = ['*'], registers = ['*'], counters = ['*'], pn-counters = ['*'] }";
-    Policy::parse(&format!("{grants}\n{declaration}"), "policy.toml").unwrap().tables().to_vec()
+    Layout::of(&Policy::parse(&format!("{grants}\n{declaration}"), "policy.toml").unwrap()).unwrap()
 }
 
 pub fn bytes(text: &str) -> Bytes {
@@ -142,7 +142,7 @@ impl Node {
     fn open(config: ReplicaConfig, disk: MemDisk, rows: MemGenerations, folder: TempDir) -> Self {
         let replica =
             Replica::open_on(config.clone(), Arc::new(disk.clone()), Arc::new(rows.clone())).unwrap();
-        let database = Database::open(&replica, folder.path(), &tables(TABLES)).unwrap();
+        let database = Database::open(&replica, folder.path(), tables(TABLES)).unwrap();
         Self { database, replica, folder, config, disk, rows }
     }
 
@@ -175,10 +175,10 @@ impl Node {
         wait(self.database.close());
         // Drop the read connections too, as the end of a process would.
         let elsewhere = TempDir::new().unwrap();
-        self.database = Database::open(&self.replica, elsewhere.path(), &[]).unwrap();
+        self.database = Database::open(&self.replica, elsewhere.path(), Layout::of_tables(&[])).unwrap();
         wait(self.database.close());
         meanwhile(self);
-        self.database = Database::open(&self.replica, self.folder.path(), &tables(TABLES)).unwrap();
+        self.database = Database::open(&self.replica, self.folder.path(), tables(TABLES)).unwrap();
     }
 
     pub fn commit(&self, write: impl FnOnce(&mut Draft) -> Result<(), DraftError>) {

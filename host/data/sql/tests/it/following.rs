@@ -110,7 +110,7 @@ fn two_declarations_run_at_once_and_the_unused_file_is_removed() {
     let foreign = node.folder.path().join("notes.sqlite3");
     std::fs::write(&foreign, "not ours").unwrap();
     let changed = tables(&TABLES.replace("cover = 'blob'", "summary = 'text'"));
-    let new = Database::open(&node.replica, node.folder.path(), &changed).unwrap();
+    let new = Database::open(&node.replica, node.folder.path(), changed).unwrap();
     assert_eq!(select(&new, "SELECT summary FROM articles"), "'old'");
     node.set("article:b", "title", "x");
     for database in [&node.database, &new] {

@@ -4,6 +4,7 @@
 
 mod columns;
 mod common;
+mod database;
 mod following;
 mod property;
 mod queries;

@@ -41,7 +41,7 @@ fn contents(database: &Database) -> Vec<String> {
 
 fn check(node: &Node, context: &str) -> Vec<String> {
     let folder = TempDir::new().unwrap();
-    let rebuilt = Database::open(&node.replica, folder.path(), &tables(TABLES)).unwrap();
+    let rebuilt = Database::open(&node.replica, folder.path(), tables(TABLES)).unwrap();
     let expected = contents(&rebuilt);
     wait(rebuilt.close());
     assert_eq!(contents(&node.database), expected, "{context}");

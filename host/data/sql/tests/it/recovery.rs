@@ -41,7 +41,7 @@ fn a_file_that_is_ahead_of_the_log_is_rebuilt() {
     node.add_articles(0..10);
     assert_eq!(node.select(COUNT), "10");
     wait(node.database.close());
-    let database = Database::open(&before.replica, node.folder.path(), &tables(TABLES)).unwrap();
+    let database = Database::open(&before.replica, node.folder.path(), tables(TABLES)).unwrap();
     assert_eq!((select(&database, COUNT), database.status().rebuilds), ("0".into(), 1));
     wait(database.close());
 }
@@ -53,7 +53,7 @@ fn a_file_of_another_generation_is_rebuilt_although_its_vector_is_current() {
     let peer = Node::with(2, |_| ());
     let open_replica = || Replica::open(ReplicaConfig::new(home.path(), NodeId([1; 32]))).unwrap();
     let rebuilds = |replica: &Replica| {
-        let database = Database::open(replica, folder.path(), &tables(TABLES)).unwrap();
+        let database = Database::open(replica, folder.path(), tables(TABLES)).unwrap();
         assert_eq!(select(&database, COUNT), "1");
         wait(database.close());
         database.status().rebuilds
@@ -167,7 +167,7 @@ fn a_kill_during_a_rebuild_leaves_nothing_that_is_used() {
     let folder = TempDir::new().unwrap();
     let file = &database_files(node.folder.path())[0];
     fs::copy(file, folder.path().join(file.file_name().unwrap())).unwrap();
-    let database = Database::open(&node.replica, folder.path(), &tables(TABLES)).unwrap();
+    let database = Database::open(&node.replica, folder.path(), tables(TABLES)).unwrap();
     assert_eq!((select(&database, COUNT), database.status().rebuilds), ("2500".into(), 1));
     wait(database.close());
 }

@@ -7,7 +7,7 @@ use crate::common::{Node, query, show, tables};
 fn notes() -> Node {
     let mut node = Node::new();
     let declaration = "[tables.notes]\nmaps = 'note:*'\ncolumns = { text = 'text', json = 'json' }\nsearch = ['text', 'json']";
-    node.database = Database::open(&node.replica, node.folder.path(), &tables(declaration)).unwrap();
+    node.database = Database::open(&node.replica, node.folder.path(), tables(declaration)).unwrap();
     node
 }
 

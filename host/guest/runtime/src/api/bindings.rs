@@ -18,6 +18,7 @@ pub mod host {
                 include numax:runtime/use-lists@0.2.0;
                 include numax:runtime/use-docs@0.2.0;
                 include numax:runtime/use-sql@0.2.0;
+                include numax:runtime/use-database@0.2.0;
                 include numax:runtime/use-expiring@0.2.0;
                 include numax:runtime/use-claims@0.2.0;
                 include numax:runtime/use-jobs@0.2.0;

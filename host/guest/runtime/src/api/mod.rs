@@ -10,6 +10,7 @@ mod cluster;
 mod compute;
 mod counters;
 pub(crate) mod crypto;
+mod database;
 mod docs;
 mod expiring;
 mod info;

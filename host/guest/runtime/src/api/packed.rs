@@ -21,10 +21,18 @@ pub(super) fn rows(answer: &Answer) -> Option<String> {
     if HashSet::<&String>::from_iter(columns).len() < columns.len() {
         return None;
     }
-    let mut json =
-        Bounded { bytes: Vec::new(), limit: BASE_BYTES + BYTES_PER_CELL * columns.len() * rows.len() };
-    serde_json::to_writer(&mut json, &Vec::from_iter(rows.iter().map(|cells| Row { columns, cells })))
-        .ok()?;
+    bounded(answer, &Vec::from_iter(rows.iter().map(|cells| Row { columns, cells })))
+}
+
+/// The same as an array of arrays.
+pub(super) fn arrays(answer: &Answer) -> Option<String> {
+    bounded(answer, &Vec::from_iter(answer.rows.iter().map(|cells| Vec::from_iter(cells.iter().map(Cell)))))
+}
+
+fn bounded(answer: &Answer, rows: &impl Serialize) -> Option<String> {
+    let limit = BASE_BYTES + BYTES_PER_CELL * answer.columns.len() * answer.rows.len();
+    let mut json = Bounded { bytes: Vec::new(), limit };
+    serde_json::to_writer(&mut json, rows).ok()?;
     String::from_utf8(json.bytes).ok()
 }
 
@@ -90,7 +98,7 @@ mod tests {
 
     fn json(columns: &[&str], cells: Vec<Vec<Value>>) -> Option<String> {
         let columns = Vec::from_iter(columns.iter().map(|name| (*name).to_owned()));
-        rows(&Answer { columns, rows: cells, tables: Vec::new(), version: 0, scanned: 0 })
+        rows(&Answer { columns, rows: cells, ..Answer::default() })
     }
 
     #[test]

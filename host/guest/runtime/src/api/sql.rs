@@ -31,13 +31,16 @@ impl Host for Session {
     }
 }
 
-fn new_statement(text: String, parameters: Vec<Value>) -> Arc<Statement> {
+pub(super) fn new_statement(text: String, parameters: Vec<Value>) -> Arc<Statement> {
     Arc::new(Statement { text, parameters: parameters.into_iter().map(from_guest).collect() })
 }
 
 fn to_rows(answer: numax_sql::Answer) -> Rows {
-    let rows = answer.rows.into_iter().map(|row| row.into_iter().map(to_guest).collect());
-    Rows { columns: answer.columns, rows: rows.collect() }
+    Rows { columns: answer.columns, rows: to_guest_rows(answer.rows) }
+}
+
+pub(super) fn to_guest_rows(rows: Vec<Vec<SqlValue>>) -> Vec<Vec<Value>> {
+    rows.into_iter().map(|row| row.into_iter().map(to_guest).collect()).collect()
 }
 
 fn from_guest(value: Value) -> SqlValue {

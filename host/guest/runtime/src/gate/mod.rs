@@ -21,11 +21,12 @@ pub(crate) use progress::Progress;
 use crate::bus::Bus;
 use crate::error::TooFewCopies;
 use copies::CopyGate;
+use http::StatusCode;
 use numax_crdt::Dot;
 use numax_policy::{Policy, WasiVersion};
 use numax_replica::Durable;
 use parking_lot::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
 
@@ -41,6 +42,8 @@ pub struct Gate {
     /// The last batch that this instance committed, until an answer names it.
     written: Mutex<Option<Dot>>,
     copies: Option<Box<CopyGate>>,
+    /// Whether a statement on the database has been `unavailable` in the current call.
+    was_unavailable: AtomicBool,
     /// Only an instance of WASI 0.3 has it.
     progress: Option<Arc<Progress>>,
 }
@@ -153,6 +156,22 @@ impl Gate {
     /// The last batch that it has committed since this was last asked.
     pub(crate) fn take_written(&self) -> Option<Dot> {
         self.written.lock().take()
+    }
+
+    /// Notes whether the current call could not use its database.
+    pub(crate) fn set_unavailable(&self, was_unavailable: bool) {
+        self.was_unavailable.store(was_unavailable, Ordering::Relaxed);
+    }
+
+    /// The status that the client gets for a guest's. Libraries wrap the database's errors, so most apps respond with 500 if there is
+    /// no majority. The client should try again, unless a part of the request has been committed.
+    pub(crate) fn status_for_client(&self, status: StatusCode) -> StatusCode {
+        let may_retry = || self.was_unavailable.load(Ordering::Relaxed) && self.written.lock().is_none();
+        if status == StatusCode::INTERNAL_SERVER_ERROR && may_retry() {
+            StatusCode::SERVICE_UNAVAILABLE
+        } else {
+            status
+        }
     }
 
     /// Whether output with this tag may leave (`Some(true)`), never will (`Some(false)`), or has to wait.

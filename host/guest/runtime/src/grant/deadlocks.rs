@@ -14,6 +14,9 @@ use tokio::sync::Notify;
 const CONTESTED_FOR: Duration = Duration::from_secs(30);
 const MAX_CONTESTED: usize = 256;
 
+/// The identity of no module.
+const NO_MODULE: usize = usize::MAX;
+
 /// A lock, a document or a job, by a hash: their names can have kilobytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Exclusive {
@@ -33,6 +36,15 @@ pub(crate) enum Exclusive {
 impl Exclusive {
     pub(crate) fn lock(module: usize, name: &str) -> Exclusive {
         Exclusive::Lock { module, name: blake3::hash(name.as_bytes()).into() }
+    }
+
+    /// The lock of a database, which all modules share.
+    pub(crate) fn database(name: &str) -> Exclusive {
+        Exclusive::lock(NO_MODULE, name)
+    }
+
+    pub(crate) fn is_database(self) -> bool {
+        matches!(self, Exclusive::Lock { module: NO_MODULE, .. })
     }
 
     pub(crate) fn job(name: &JobName) -> Exclusive {

@@ -7,6 +7,7 @@ mod counters;
 pub(crate) mod deadlocks;
 mod disks;
 mod error;
+pub(crate) mod local_locks;
 mod log;
 mod pace;
 mod storage;
@@ -30,9 +31,10 @@ use crate::tables::{Databases, ModuleTables};
 use blocking::BlockingPermits;
 use counters::{Counters, Gauges};
 use deadlocks::{Contested, Exclusive};
+use local_locks::LocalLocks;
 use log::{LOG_LINES_PER_SECOND, LogRoom};
 use numax_crdt::limits::MAX_KEY;
-use numax_limits::{Account, Bucket, FilePermit, Guarantee, KeyedLock, Pools, Processors, Rate, WeakMap};
+use numax_limits::{Account, Bucket, FilePermit, Guarantee, KeyedLock, Pools, Processors, Rate};
 use numax_policy::{Capability, Policy, Subject, denial};
 use numax_replica::Seldom;
 use pace::{Paces, SENT_BYTES_PER_SECOND, lookup_rate};
@@ -42,7 +44,6 @@ use std::sync::Arc;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 use storage::Storage;
-use tokio::sync::OwnedSemaphorePermit;
 use traffic::Traffic;
 
 /// Distinct denials that are logged for one module. A guest that asks for a thousand different keys it may not have
@@ -92,9 +93,7 @@ struct Lasting {
     log: Bucket,
     log_room: LogRoom,
     paces: Paces,
-    locks: KeyedLock<Exclusive>,
-    /// The local locks that turns have taken together with the cluster lock of the same name.
-    shared_locks: WeakMap<Exclusive, Option<OwnedSemaphorePermit>>,
+    locks: LocalLocks,
     contested: Contested,
     counters: Counters,
     /// Commits that fail one after the other, as on a full disk.
@@ -120,8 +119,7 @@ impl ModuleGrant {
             log_room: LogRoom::default(),
             paces: Paces::new(now),
             blocking: BlockingPermits::default(),
-            locks: KeyedLock::default(),
-            shared_locks: WeakMap::default(),
+            locks: LocalLocks::default(),
             contested: Contested::default(),
             counters: Counters::default(),
             failed: Seldom::default(),
@@ -237,8 +235,8 @@ impl ModuleGrant {
         databases: &Databases,
         backend: &dyn Backend,
     ) -> Result<Option<Arc<ModuleTables>>, numax_sql::Error> {
-        if self.tables.get().is_none() && !self.policy.tables().is_empty() {
-            let opened = databases.open(backend, &self.name, self.policy.tables()).await?;
+        if self.tables.get().is_none() && self.policy.has_sql() {
+            let opened = databases.open(backend, &self.name, &self.policy).await?;
             self.tables.get_or_init(|| opened);
         }
         Ok(self.tables.get().cloned())
@@ -268,17 +266,11 @@ impl ModuleGrant {
     }
 
     pub(crate) fn locks(&self) -> &KeyedLock<Exclusive> {
-        &self.module.locks
+        &self.module.locks.plain
     }
 
-    /// The local lock for a turn that has a share of the node's hold on its name. That already excludes the other turns with a share.
-    /// So the turn need not wait for their undecided batches, which keep the local lock from all other turns.
-    pub(crate) async fn lock_with_share(&self, lock: Exclusive) -> Arc<Option<OwnedSemaphorePermit>> {
-        if let Some(shared) = self.module.shared_locks.find(&lock) {
-            return shared;
-        }
-        let permit = self.module.locks.lock(lock).await;
-        self.module.shared_locks.get(lock, || permit)
+    pub(crate) fn local_locks(&self) -> &LocalLocks {
+        &self.module.locks
     }
 
     /// Whether the module may make a call: the one place where that is decided, audited and charged.
@@ -372,7 +364,7 @@ impl ModuleGrant {
     }
 
     /// Charges the quotas with one write of that many bytes.
-    fn charge(&self, bytes: usize) -> Result<(), SessionError> {
+    pub(crate) fn charge(&self, bytes: usize) -> Result<(), SessionError> {
         if self.ops.is_none() && self.bytes.is_none() {
             return Ok(());
         }

@@ -258,6 +258,12 @@ fn writable(module: &str, policy: &Policy) -> Vec<Keys> {
         let keys = |kind| Keys { kind: Some(kind), start: format!("{STORES}{store}/"), below: true };
         all.extend([Kind::Map, Kind::PnCounter].map(keys));
     }
+    if let Some(database) = policy.database() {
+        let rows = database.row_keys();
+        if !policy.access(Kind::Map).write.cover(&rows) {
+            all.push(Keys { kind: Some(Kind::Map), start: rows.start().to_owned(), below: true });
+        }
+    }
     if !policy.queues().is_empty() {
         // The prefixes also cover the jobs of queues that an earlier version had.
         let keys =

@@ -59,6 +59,14 @@ pub(super) const NUMAX: &[Interface] = &[
             f("follow", Harmless, Nothing("the tables of its policy")),
         ],
     },
+    Interface {
+        name: "numax:runtime/database",
+        version: VERSION,
+        functions: &[
+            f("execute", Harmless, Nothing("the database of its policy")),
+            f("execute-packed", Harmless, Nothing("the database of its policy")),
+        ],
+    },
     values!("numax:runtime/expiring", Of(Kind::EXPIRING), "get" "count"; "set" "remove" "increment"),
     Interface {
         name: "numax:runtime/claims",

@@ -2,7 +2,7 @@
 
 use crate::api::bindings::job::{Job, Returned};
 use crate::deterministic::FUEL_PER_MS;
-use crate::error::RunError;
+use crate::error::{Restart, RunError};
 use crate::instance::Data;
 use crate::module::Module;
 use crate::runtime::{Runtime, Slot, begin_call, classify, with_stderr};
@@ -28,11 +28,17 @@ pub(super) enum Failure {
     /// The handler gave the job up.
     #[error("{0}")]
     Final(String),
+    /// The attempt can start again at once.
+    #[error("{}", RunError::Conflict(None))]
+    Conflict(Restart),
 }
 
 impl From<RunError> for Failure {
     fn from(error: RunError) -> Failure {
-        Failure::Retry(error.to_string())
+        match error {
+            RunError::Conflict(Some(restart)) => Failure::Conflict(restart),
+            error => Failure::Retry(error.to_string()),
+        }
     }
 }
 
@@ -79,9 +85,11 @@ impl Instance {
         module: &Module,
         attempt: &Attempt,
         timeout: Duration,
+        restart: Option<Restart>,
     ) -> Result<Outcome, Failure> {
         let store = &mut self.slot.store;
         begin_call(store)?;
+        store.data_mut().session.begin_database_call(restart);
         store.data().errors.take_said();
         let meter = store.data().cpu.clone();
         let on_job = self.on_job;

@@ -9,6 +9,7 @@ mod script;
 pub(crate) use script::JobScript;
 
 use crate::api::bindings::job::Returned;
+use crate::error::{Restart, RunError};
 use crate::module::Module;
 use crate::runtime::Runtime;
 use crate::session::Session;
@@ -63,10 +64,19 @@ impl JobRunner {
         span.set("numax.job.attempt", attempt.number);
         let run = async {
             self.wait_for_write_rates(queue.timeout).await;
-            let mut instance = self.pool.admit().await?;
-            let outcome = instance.run(&self.module, attempt, queue.timeout).await?;
-            self.pool.keep(instance);
-            Ok(outcome)
+            let mut restart = None;
+            for _ in 0..=Restart::LIMIT {
+                let mut instance = self.pool.admit().await?;
+                match instance.run(&self.module, attempt, queue.timeout, restart.take()).await {
+                    Ok(outcome) => {
+                        self.pool.keep(instance);
+                        return Ok(outcome);
+                    }
+                    Err(Failure::Conflict(next)) => restart = Some(next),
+                    Err(failure) => return Err(failure),
+                }
+            }
+            Err(RunError::Conflict(None).into())
         };
         let result: Result<Outcome, Failure> = span.wrap(pin!(run)).await;
         // A handler that gives a job up works as intended, like one that responds with 4xx.
@@ -129,6 +139,7 @@ pub async fn end_attempt(session: &mut Session, attempt: &Attempt, returned: Ret
     match instance::end_turn(session, attempt, returned).await {
         Ok(outcome) => outcome,
         Err(Failure::Retry(error)) => Outcome::Retry(storable(&error)),
+        Err(conflict @ Failure::Conflict(_)) => Outcome::Retry(conflict.to_string()),
         Err(Failure::Final(error)) => Outcome::Fail(storable(&error)),
     }
 }

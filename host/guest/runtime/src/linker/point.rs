@@ -26,6 +26,12 @@ pub(crate) fn check_locks(data: &mut Data, interface: &str, function: &str) -> R
     data.session.forbid_under_lock(action, &format!("{interface}#{function}"))
 }
 
+/// Whether a commit point has an effect outside the guest, and does not only wait or read.
+#[inline]
+pub(crate) fn is_output(interface: &str, function: &str) -> bool {
+    interface != "wasi:io/poll" && !function.starts_with("[method]input-stream.")
+}
+
 /// Wraps a function of WASI as a commit point: the turn's batch is committed, then the function runs.
 ///
 /// ```text
@@ -49,6 +55,9 @@ macro_rules! point {
                     $crate::linker::point::check_locks($data, $interface, $function)?;
                 }
                 $data.session.commit().await?;
+                if $crate::linker::point::is_output($interface, $function) {
+                    $data.session.note_output();
+                }
             }
             $body
         });

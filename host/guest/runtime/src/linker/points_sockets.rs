@@ -67,6 +67,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         let Ok(_held) = held else { return Ok((Err(ErrorCode::OutOfMemory),)) };
         d.session.forbid_under_lock("used the network", "wasi:sockets/udp#send")?;
         d.session.commit().await?;
+        d.session.note_output();
         d.session.wait_durable().await?;
         let bytes = all.iter().map(|datagram| datagram.data.len() + PACKET_HEADERS).sum();
         d.session.grant().clone().pace_sending(bytes).await;

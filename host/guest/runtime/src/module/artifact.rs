@@ -337,7 +337,7 @@ impl Artifact {
         engine.folder_disks().add(&self.options.name, &self.policy);
         let uses_spin_headers = super::spin::uses_headers(&self.component);
         let may_use_live = self.documents.is_some()
-            || !self.policy.tables().is_empty()
+            || self.policy.has_sql()
             || memchr::memmem::find(&self.component, b"numax:runtime/live").is_some();
         let source = &mut Source::new(
             std::mem::take(&mut self.component),

@@ -107,6 +107,7 @@ pub(super) fn new_store(
 
 /// Lets an instance run until the next tick; one of a deterministic run gets the fuel for its next call.
 pub(crate) fn begin_call(store: &mut Store<Data>) -> Result<(), RunError> {
+    store.data_mut().session.begin_database_call(None);
     if store.data().deterministic.is_none() {
         // A larger deadline would make a spinning guest unstoppable until then; one that has passed would stop it at once.
         store.set_epoch_deadline(1);

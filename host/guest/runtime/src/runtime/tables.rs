@@ -3,20 +3,27 @@
 use super::Runtime;
 use crate::error::RunError;
 use crate::gate::Gate;
+use crate::grant::ModuleGrant;
 use crate::module::Module;
 use crate::tables::{ModuleTables, TablesStatus};
-use numax_sql::{Answer, Database, Error, Query, Value};
+use numax_limits::metered;
+use numax_policy::Policy;
+use numax_sql::{Answer, Database, Environment, Error, Layout, Plan, Query, SetAside, Value};
 use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
+use tempfile::TempDir;
 
 /// How long an operator's query may take, including its waits.
 const OPERATOR_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The pause between two attempts to get a slot for ids.
+const SLOT_RETRY: Duration = Duration::from_secs(1);
 
 /// Why an operator's query has failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum QueryError {
     /// The module's policy declares no tables.
-    #[error("the module has no tables; declare one under [tables] in its policy")]
+    #[error("the module has no tables; declare a [database] or [tables] in its policy")]
     NoTables,
     /// The statement is wrong or not allowed, or its result is too large.
     #[error("{0}")]
@@ -35,6 +42,9 @@ impl From<Error> for QueryError {
             Error::Invalid(reason) => QueryError::Invalid(reason),
             Error::Interrupted => QueryError::Timeout,
             Error::Unavailable(reason) => QueryError::Unavailable(reason),
+            Error::Failed { .. } | Error::Ungranted(_) | Error::Full => {
+                QueryError::Invalid(error.to_string())
+            }
         }
     }
 }
@@ -50,12 +60,59 @@ impl Runtime {
     /// If there is no datastore, or the tables cannot be built.
     pub async fn prepare_tables(&self, module: &Module) -> Result<(), RunError> {
         let prepare = async {
-            match self.tables(module).await? {
-                Some(tables) => tables.database().ready().await,
-                None => Ok(()),
+            let Some(tables) = self.tables(module).await? else { return Ok(()) };
+            if tables.database().layout().needs_slot() && self.engine().config().deterministic.is_none() {
+                numax_tasks::spawn(self.clone().take_id_slot(Arc::downgrade(module.grant())));
             }
+            tables.database().ready().await
         };
         prepare.await.map_err(|error| RunError::Unavailable(error.to_string()))
+    }
+
+    /// Gets the node its slot for ids now, so that it can insert into tables that merge once it is cut off. It tries until the module
+    /// is dropped or the node stops.
+    async fn take_id_slot(self, grant: Weak<ModuleGrant>) {
+        while let Some(grant) = grant.upgrade() {
+            let (mut session, meter) = self.host_session(grant);
+            let take = async move { session.id_slot().await.is_ok() && session.commit().await.is_ok() };
+            if metered(&meter, Box::pin(take)).await {
+                return;
+            }
+            tokio::time::sleep(SLOT_RETRY).await;
+        }
+    }
+
+    /// Checks that the database of the policy `new` can replace that of `old`. It reads all rows if the schema has changed.
+    ///
+    /// # Errors
+    /// [`QueryError::Invalid`] if the new schema does not compile, or would hide or alter stored rows.
+    pub async fn check_schema(&self, old: Option<&Policy>, new: &Policy) -> Result<(), QueryError> {
+        if new.database().is_none() {
+            return Ok(());
+        }
+        let reader = self.backend().replica().await.map_err(QueryError::Unavailable)?.reader();
+        let root = self.inner.node.databases.root(&**self.backend()).await?;
+        let policies = (old.cloned(), new.clone());
+        let check = move || {
+            let new = Layout::of(&policies.1)?;
+            let Some(old) = policies.0.and_then(|old| Layout::of(&old).ok()) else { return Ok(()) };
+            let folder =
+                std::fs::create_dir_all(&root).and_then(|()| TempDir::with_prefix_in("trial-", &root));
+            let folder =
+                folder.map_err(|error| Error::Unavailable(format!("cannot try the new schema: {error}")))?;
+            old.check_change(&new, &reader, folder.path())
+        };
+        Ok(numax_tasks::spawn_blocking(check)
+            .await
+            .map_err(|error| QueryError::Unavailable(error.to_string()))??)
+    }
+
+    /// The first rows of the module's database that are set aside, because they break a rule.
+    ///
+    /// # Errors
+    /// See [`QueryError`].
+    pub async fn set_aside(&self, module: &Module, limit: u32) -> Result<Vec<SetAside>, QueryError> {
+        self.for_operator(module, move |database, _| database.set_aside(limit)).await
     }
 
     /// Closes the tables of the module with this name, and deletes their files. A failure is logged.
@@ -81,8 +138,11 @@ impl Runtime {
         statement: String,
         parameters: Vec<Value>,
     ) -> Result<Answer, QueryError> {
+        let environment = self.operator_environment();
         self.for_operator(module, move |database, caller| {
-            database.query(&Query::new(&statement, &parameters), move || caller.strong_count() > 0)
+            database.query(&Query { environment, ..Query::new(&statement, &parameters) }, move || {
+                caller.strong_count() > 0
+            })
         })
         .await
     }
@@ -97,13 +157,17 @@ impl Runtime {
         statement: String,
         rows: usize,
     ) -> Result<Answer, QueryError> {
+        let environment = self.operator_environment();
         self.for_operator(module, move |database, caller| {
-            database.query(&Query::first_rows(&statement, rows), move || caller.strong_count() > 0)
+            database.query(&Query { environment, ..Query::first_rows(&statement, rows) }, move || {
+                caller.strong_count() > 0
+            })
         })
         .await
     }
 
-    /// Returns SQLite's plan for a query, as indented lines. The parameters can be left out.
+    /// Returns SQLite's plan for a query, as indented lines. The parameters can be left out. For a statement that writes, it says
+    /// whether that needs a majority.
     ///
     /// # Errors
     /// See [`QueryError`].
@@ -113,8 +177,21 @@ impl Runtime {
         statement: String,
         parameters: Vec<Value>,
     ) -> Result<Vec<String>, QueryError> {
-        self.for_operator(module, move |database, _| database.explain(&Query::new(&statement, &parameters)))
-            .await
+        self.for_operator(module, move |database, _| match database.plan(&statement).as_deref() {
+            Ok(Plan::Write(write)) => Ok(vec![write.to_string()]),
+            Err(error) if database.layout().has_database() => Err(error.clone()),
+            _ => database.explain(&Query::new(&statement, &parameters)),
+        })
+        .await
+    }
+
+    fn operator_environment(&self) -> Environment {
+        let now = self.backend().now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        Environment {
+            now_ms: now.as_millis().try_into().ok(),
+            seed: Some(rand::random()),
+            ..Environment::default()
+        }
     }
 
     /// Runs `work` on another thread, and waits until what it can have read is durable. Its second argument is alive for as long

@@ -42,6 +42,7 @@ impl Exchange {
     pub async fn respond(self, session: &mut Session, head: Response<()>) -> Response<Option<Bytes>> {
         session.live.finish();
         let mut response = head.map(|()| body_of(Bytes::new()));
+        *response.status_mut() = session.gate().status_for_client(response.status());
         let Some(download) = Download::take(&mut response, session.blobs.offers.finish(), self.0) else {
             return response.map(|_| None);
         };

@@ -77,6 +77,9 @@ pub(super) fn failed(error: &RunError) -> Response<WasiBody> {
         RunError::Unavailable(_) | RunError::LockLost(_) => {
             plain(StatusCode::SERVICE_UNAVAILABLE, "the node is temporarily unavailable")
         }
+        RunError::Conflict(_) => {
+            plain(StatusCode::SERVICE_UNAVAILABLE, "the data changed during the request; try again")
+        }
         RunError::Copies(TooFewCopies::Unconfirmed { .. }) => {
             plain(StatusCode::GATEWAY_TIMEOUT, &error.to_string())
         }

@@ -52,7 +52,7 @@ impl Session {
 
     fn turn_bytes(&self) -> u64 {
         let rows = self.open.as_ref().map_or(0, |open| open.draft.memory());
-        let bytes = rows + self.outbox_memory();
+        let bytes = rows + self.outbox_memory() + self.database.memory();
         let texts = self.open.as_ref().map_or(0, |open| open.draft.texts_memory());
         texts + (bytes - bytes % SMALL_BATCH) as u64
     }

@@ -43,11 +43,15 @@ impl Session {
         if let Err(error) = self.commit().await {
             // The guest is stopped at its next commit point, before any output leaves.
             self.lost = Some(Lost::Commit);
-            if matches!(error, RunError::LockUnconfirmed(_) | RunError::LockLost(_)) {
+            if matches!(
+                error,
+                RunError::LockUnconfirmed(_) | RunError::LockLost(_) | RunError::OpenTransaction
+            ) {
                 return Err(self.stop_with(error));
             }
             return Err(SessionError::Unavailable(error.to_string()));
         }
+        self.note_output();
         self.charge_node_write(2 * name.len() + owner.len() + ROW_BYTES).await?;
         let reader = self.open().await?.reader.clone();
         let mark = reader.mark();
@@ -61,12 +65,5 @@ impl Session {
             self.grant.committed();
         }
         Ok(won.is_some())
-    }
-
-    /// The error for a call that stops its guest instead of returning.
-    fn stop_with(&mut self, error: RunError) -> SessionError {
-        let returned = SessionError::Unavailable(error.to_string());
-        self.fatal = Some(Box::new(error));
-        returned
     }
 }

@@ -13,6 +13,7 @@ use numax_crdt::limits::RESERVED_PREFIX;
 use numax_crdt::{Key, Origin};
 use numax_expiry::{MAX_DURATION_MS, RECEIPTS};
 use numax_policy::Capability;
+use numax_policy::database::Database;
 use numax_replica::Draft;
 use numax_traces::Span;
 use std::collections::BTreeMap;
@@ -138,16 +139,42 @@ impl Session {
             .map_err(|error| SessionError::Invalid(error.to_string()))
     }
 
+    /// Takes the lock of a database. The guest has not asked for it, so a commit point may release it.
+    pub(super) async fn lock_database(&mut self, database: &Database) -> Result<(), SessionError> {
+        let name = database.counters_key();
+        let key = Key::new(format!("{LOCKS}{name}/writes"))
+            .map_err(|error| SessionError::Invalid(error.to_string()))?;
+        let lock = Exclusive::database(&database.name);
+        let mut taken = Taken::new();
+        let wanted = Wanted { name: &name, key, lock, needs_local: !self.locks.contains_key(&lock) };
+        let result = self.take_wanted(&[wanted], &mut taken).await;
+        self.keep_unasked(taken, result)?;
+        self.cluster_locks.iter_mut().for_each(|locks| locks.blocks_others = true);
+        Ok(())
+    }
+
+    /// Takes a name that the guest will ask for later, because it did so before a restart.
+    pub(super) async fn lock_ahead(&mut self, name: String) -> Result<(), SessionError> {
+        let mut taken = Taken::new();
+        let result = self.take_names(&[name], &mut taken).await;
+        self.keep_unasked(taken, result)
+    }
+
     /// Takes those of the sorted names that the turn does not hold yet.
     async fn take_names(&mut self, names: &[String], taken: &mut Taken) -> Result<(), SessionError> {
         let mut new = Vec::new();
         for name in names {
             let lock = Exclusive::lock(self.grant.identity(), name);
             if !self.has_share(lock) {
+                self.note_named_lock(name, true);
                 let needs_local = !self.locks.contains_key(&lock);
                 new.push(Wanted { name, key: self.module_key(LOCKS, name)?, lock, needs_local });
             }
         }
+        self.take_wanted(&new, taken).await
+    }
+
+    async fn take_wanted(&mut self, new: &[Wanted<'_>], taken: &mut Taken) -> Result<(), SessionError> {
         if new.is_empty() {
             return Ok(());
         }
@@ -156,7 +183,7 @@ impl Session {
         }
         if let Some(document) = self.open.iter().flat_map(|open| open.draft.held_texts()).next() {
             return Err(SessionError::Invalid(format!(
-                "the turn edited the document {:?} before the lock, so it would not see earlier holders' edits; take the lock first",
+                "the turn edited the document {:?} before the lock, so it would not see earlier holders' edits; take the lock, or write to the database, first",
                 document.as_str().unwrap_or_default()
             )));
         }
@@ -164,7 +191,7 @@ impl Session {
         let mut span = Span::child("lock");
         let began = Instant::now();
         span.set("numax.locks", new.len());
-        let waited = self.take_in_order(&new, taken).await;
+        let waited = self.take_in_order(new, taken).await;
         span.end(&waited);
         let metrics = self.grant.lock_metrics();
         metrics.waits.record(began.elapsed());
@@ -223,13 +250,11 @@ impl Session {
         let request = LockRequest { key: wanted.key.clone(), deadline, awaits_takeover };
         let backend = self.backend.clone();
         let grant = self.grant.clone();
+        let node = self.node.clone();
         let acquire = async {
             let share = backend.lock(request).await?;
-            let local = match &share {
-                _ if !needs_local => None,
-                Some(_) => Some(grant.lock_with_share(lock).await),
-                None => Some(Arc::new(grant.locks().lock(lock).await)),
-            };
+            let locks = if lock.is_database() { &node.database_locks } else { grant.local_locks() };
+            let local = if needs_local { Some(locks.lock(lock, share.is_some()).await) } else { None };
             Ok((share, local))
         };
         let timeout = Timeout { at: deadline + ERROR_GRACE, stated: limit, gives_way: true };
@@ -293,16 +318,19 @@ impl Session {
     }
 
     /// Ends a call. One that has failed gives up the names that it took.
-    fn keep_if_ok<T>(
+    fn keep_if_ok<T>(&mut self, taken: Taken, result: Result<T, SessionError>) -> Result<T, SessionError> {
+        self.keep_unasked(taken, result).inspect(|_| self.enter_locked_section())
+    }
+
+    /// The same for names on which the guest does not rely.
+    fn keep_unasked<T>(
         &mut self,
         mut taken: Taken,
         result: Result<T, SessionError>,
     ) -> Result<T, SessionError> {
         // A turn that has read undecided batches needs a confirmation, and so a share.
         let needs_them = |locks: &ClusterLocks| locks.session.is_some() && locks.shares.len() == taken.len();
-        if result.is_ok() {
-            self.enter_locked_section();
-        } else if !self.cluster_locks.as_deref().is_some_and(needs_them) {
+        if result.is_err() && !self.cluster_locks.as_deref().is_some_and(needs_them) {
             self.give_up(&mut taken);
         }
         result

@@ -52,10 +52,13 @@ impl Session {
     /// commit: whoever got a lock then would read what was there before.
     pub(crate) async fn commit_holding(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
         self.forbid_requests_under_lock()?;
+        self.forbid_open_transaction()?;
         self.leave_locked_section();
         if self.discards_writes {
             self.rollback();
         }
+        let has_written = self.open.as_ref().is_some_and(|open| !open.draft.is_empty());
+        self.database.end_turn(has_written || !self.outbox.is_empty());
         let (turn, sweep) = self.blobs.start_sweep();
         match self.holds_cluster_lock() {
             // Boxed, since every commit point holds this future and few turns lock.
@@ -320,6 +323,7 @@ impl Session {
         value: Bytes,
         held: impl Send + 'static,
     ) -> Result<Result<bool, SessionError>, RunError> {
+        self.note_output();
         let bytes = key.as_bytes().len() + field.len() + value.len();
         let weight = bytes + expected.as_ref().map_or(0, Bytes::len);
         let measures = Measures { bytes, sent: bytes, writes: 1, weight, added_at: Some(0) };

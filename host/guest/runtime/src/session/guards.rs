@@ -5,7 +5,6 @@
 
 use super::{Session, SessionError};
 use crate::grant::deadlocks::Exclusive;
-use numax_policy::Capability;
 use std::time::Duration;
 
 /// How often a waiting turn looks whether the decision has come. Turns wait only after a restart.
@@ -48,7 +47,7 @@ impl Session {
 
     /// Waits until no undecided turn of an earlier process holds a local lock that this turn has just taken.
     pub(super) async fn wait_for_guard(&mut self, lock: Exclusive, name: &str) -> Result<(), SessionError> {
-        if !self.grant.policy().allows(Capability::Locks, "") {
+        if !self.grant.policy().takes_locks() {
             return Ok(());
         }
         let reader = self.open().await?.reader.clone();

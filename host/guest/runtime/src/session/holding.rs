@@ -104,6 +104,7 @@ impl Session {
             if self.named_locks() >= MAX_LOCKS {
                 return Err(SessionError::Invalid(format!("more than {MAX_LOCKS} locks in one turn")));
             }
+            self.note_named_lock(&name, false);
             self.take(lock, &name).await?;
             if let Err(error) = self.wait_for_guard(lock, &name).await {
                 self.locks.remove(&lock);
@@ -146,7 +147,7 @@ impl Session {
 
     /// How many locks its guest has taken.
     pub(super) fn named_locks(&self) -> usize {
-        self.locks.keys().filter(|lock| matches!(lock, Exclusive::Lock { .. })).count()
+        self.locks.keys().filter(|lock| matches!(lock, Exclusive::Lock { .. }) && !lock.is_database()).count()
     }
 
     /// How much the turn has used of the limit on locks, in percent.

@@ -11,6 +11,7 @@ pub(crate) mod claims;
 mod cluster_locks;
 mod commit;
 mod confirmation;
+pub(crate) mod database;
 mod guards;
 mod holding;
 mod jobs;
@@ -38,8 +39,8 @@ use crate::error::RunError;
 use crate::gate::Gate;
 use crate::grant::CallCounts;
 use crate::grant::deadlocks::Exclusive;
-use numax_crdt::Key;
 use numax_crdt::limits::RESERVED_PREFIX;
+use numax_crdt::{Key, Kind};
 use numax_expiry::TurnIncrements;
 use numax_limits::{CpuMeter, Reservation, Role, Size};
 use numax_os::process::thread_time;
@@ -67,6 +68,8 @@ enum Lost {
     NoMemory,
     #[error("a commit point would have released a lock; the turn is rolled back")]
     Lock,
+    #[error("the turn ended inside a database transaction, and is rolled back")]
+    Transaction,
 }
 
 /// A fresh writer id for each session of this process: it is how an instance's own changes are told from others'.
@@ -93,6 +96,7 @@ pub struct Session {
     /// What the turn has published.
     outbox: Vec<Message>,
     jobs: jobs::TurnJobs,
+    database: database::Call,
     cpu: Arc<CpuMeter>,
     /// Those of its locks that hold in the whole cluster. Declared first, so that they are given up first.
     cluster_locks: Option<Box<cluster_locks::ClusterLocks>>,
@@ -159,6 +163,7 @@ impl Session {
             open: None,
             outbox: Vec::new(),
             jobs: jobs::TurnJobs::default(),
+            database: database::Call::default(),
             cluster_locks: None,
             locks: BTreeMap::new(),
             decision: None,
@@ -207,6 +212,7 @@ impl Session {
         self.leave_locked_section();
         self.outbox.clear();
         self.roll_back_jobs();
+        self.database.roll_back_turn();
         self.refund();
         // The guest has given up what was lost.
         self.lost.take_if(|why| *why == Lost::NoMemory);
@@ -334,7 +340,13 @@ impl Session {
     /// As [`Session::key`]; denied; over quota.
     pub fn writable(&self, values: impl Into<Values>, name: &str, bytes: usize) -> Result<Key, SessionError> {
         let key = Self::key(name)?;
-        self.authorise(Capability::Write(values.into()), name, Cost::Write(name.len() + bytes))?;
+        let values = values.into();
+        if values == Values::Of(Kind::Map) && self.grant.policy().database().is_some_and(|it| it.owns(name)) {
+            return Err(SessionError::Invalid(format!(
+                "the map {name:?} belongs to the database; change it with SQL"
+            )));
+        }
+        self.authorise(Capability::Write(values), name, Cost::Write(name.len() + bytes))?;
         Ok(key)
     }
 
@@ -568,7 +580,14 @@ impl Session {
         Ok(())
     }
 
-    /// The same for a function that has no error to answer with: a denial ends the guest.
+    /// The error for a call that stops its guest instead of returning.
+    fn stop_with(&mut self, error: RunError) -> SessionError {
+        let returned = SessionError::Unavailable(error.to_string());
+        self.fatal = Some(Box::new(error));
+        returned
+    }
+
+    /// [`Session::authorise`] for a function that has no error to answer with: a denial ends the guest.
     pub(crate) fn require(&self, capability: Capability) -> Result<(), RunError> {
         self.grant.authorise(capability, "", Cost::Free).map_err(|error| match error {
             SessionError::Denied(line) => RunError::Denied(line),

@@ -11,9 +11,10 @@ pub(crate) use statement::Statement;
 
 use crate::backend::Backend;
 use numax_metrics::Histogram;
-use numax_policy::tables::Table;
-use numax_sql::{Database, Error, Status};
+use numax_policy::Policy;
+use numax_sql::{Database, Error, Layout, Status};
 use parking_lot::Mutex;
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
@@ -35,6 +36,8 @@ pub struct TablesStatus {
     pub database: Status,
     /// How long the module's queries have run in SQLite, over all its versions.
     pub query_time: Arc<Histogram>,
+    /// The columns of each table of `[database]`.
+    pub stored_columns: BTreeMap<String, Vec<String>>,
 }
 
 /// The open databases of all modules.
@@ -52,25 +55,31 @@ impl Databases {
         &self,
         backend: &dyn Backend,
         module: &str,
-        declared: &[Table],
+        policy: &Policy,
     ) -> Result<Arc<ModuleTables>, Error> {
         let replica = backend.replica().await.map_err(Error::Unavailable)?;
-        let root = match backend.tables_folder() {
-            Some(folder) => folder,
-            None => self.temporary_folder().await?.to_owned(),
-        };
+        let root = self.root(backend).await?;
+        let layout = compile(policy).await?;
         let mut list = self.open.lock();
         list.retain(|(_, tables)| tables.strong_count() > 0);
         let versions = versions(&list, module);
-        if let Some(same) = versions.iter().find(|tables| tables.database().tables() == declared) {
+        if let Some(same) = versions.iter().find(|tables| tables.database().layout().is_of(policy)) {
             return Ok(same.clone());
         }
         let database = tracing::error_span!("tables", module)
-            .in_scope(|| Database::open(&replica, &folder(&root, module), declared))?;
+            .in_scope(|| Database::open(&replica, &folder(&root, module), layout))?;
         let tables =
             Arc::new(ModuleTables::new(module, database, &replica, versions.last().map(Arc::as_ref)));
         list.push((module.to_owned(), Arc::downgrade(&tables)));
         Ok(tables)
+    }
+
+    /// The folder that has the modules' folders.
+    pub(crate) async fn root(&self, backend: &dyn Backend) -> Result<PathBuf, Error> {
+        match backend.tables_folder() {
+            Some(folder) => Ok(folder),
+            None => Ok(self.temporary_folder().await?.to_owned()),
+        }
     }
 
     async fn temporary_folder(&self) -> Result<&Path, Error> {
@@ -87,7 +96,11 @@ impl Databases {
     /// Returns `None` if the module has no open database.
     pub(crate) fn status(&self, module: &str) -> Option<TablesStatus> {
         let latest = versions(&self.open.lock(), module).pop()?;
-        Some(TablesStatus { database: latest.database().status(), query_time: latest.query_time().clone() })
+        Some(TablesStatus {
+            database: latest.database().status(),
+            query_time: latest.query_time().clone(),
+            stored_columns: latest.database().layout().stored_columns(),
+        })
     }
 
     /// Closes the module's databases and deletes their files.
@@ -104,6 +117,16 @@ impl Databases {
             .await
             .map_err(io::Error::other)?
     }
+}
+
+/// Compiles a policy's schema on another thread.
+async fn compile(policy: &Policy) -> Result<Layout, Error> {
+    if policy.database().is_none() {
+        return Layout::of(policy);
+    }
+    let policy = policy.clone();
+    let compiled = numax_tasks::spawn_blocking(move || Layout::of(&policy)).await;
+    compiled.map_err(|error| Error::Unavailable(error.to_string()))?
 }
 
 /// A database whose module was just dropped closes in the background, and its files stay until then. So this retries for up to

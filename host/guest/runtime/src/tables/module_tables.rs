@@ -1,10 +1,9 @@
 //! One open database, and what the runtime adds around its queries: permits, a time limit for waiting, metrics and a warning.
 
-use super::Statement;
 use numax_limits::Permits;
 use numax_metrics::Histogram;
 use numax_replica::{Reader, Replica, WriterId};
-use numax_sql::{Answer, CATCH_UP_TIMEOUT, Database, Error, Query, View};
+use numax_sql::{Answer, CATCH_UP_TIMEOUT, Database, Error, Executed, IdSource, Query, View, Write};
 use parking_lot::Mutex;
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -96,19 +95,34 @@ impl ModuleTables {
     /// Runs a query of the module's own, on the published rows or on a turn's view. It ends when `keep_going` returns false. Blocking.
     pub(crate) fn query(
         &self,
-        statement: &Statement,
-        max_rows: usize,
+        query: Query<'_>,
         view: Option<&mut View<'_>>,
+        has_lock: bool,
         keep_going: impl Fn() -> bool + Clone + Send + 'static,
     ) -> Result<Answer, Error> {
-        let query = Query { max_rows, ..Query::new(&statement.text, &statement.parameters) };
         let began = Instant::now();
         let answer = match view {
+            Some(view) if has_lock => self.database.query_loaded(view, &query, keep_going),
             Some(view) => self.database.query_in(view, &query, keep_going),
             None => self.database.query(&query, keep_going),
         };
         self.query_time.record(began.elapsed());
-        answer.inspect(|answer| self.log_scan(&statement.text, answer))
+        answer.inspect(|answer| self.log_scan(query.statement, answer))
+    }
+
+    /// Runs a statement that writes. Blocking.
+    pub(crate) fn execute(
+        &self,
+        view: &mut View<'_>,
+        plan: &Write,
+        query: Query<'_>,
+        ids: IdSource<'_>,
+        keep_going: impl Fn() -> bool + Clone + Send + 'static,
+    ) -> Result<Executed, Error> {
+        let began = Instant::now();
+        let executed = self.database.execute(view, plan, &query, ids, keep_going);
+        self.query_time.record(began.elapsed());
+        executed.inspect(|executed| self.log_scan(query.statement, &executed.answer))
     }
 
     fn log_scan(&self, text: &str, answer: &Answer) {
@@ -122,7 +136,7 @@ impl ModuleTables {
                 module = %self.module,
                 scanned_rows = answer.scanned,
                 statement = &text[..text.floor_char_boundary(MAX_LOGGED_STATEMENT)],
-                "a query scans a large table; add an index under [tables] in the policy"
+                "a query scans a large table; add an index to the schema, or under [tables] in the policy"
             );
         }
     }

@@ -1,6 +1,6 @@
 //! An SQL statement with its parameters.
 
-use numax_sql::{Answer, Value};
+use numax_sql::{Answer, Environment, Query, Value};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Bytes of the largest result that gets a digest. Every query of a GET request pays for hashing them.
@@ -30,9 +30,18 @@ impl Statement {
         if cells().map(Statement::value_bytes).sum::<usize>() > MAX_DIGESTED {
             return None;
         }
+        Some(Statement::hash_rows(answer))
+    }
+
+    /// The same for a result of any size.
+    pub(crate) fn hash_rows(answer: &Answer) -> u64 {
         let mut hasher = DefaultHasher::new();
-        cells().for_each(|cell| identity(cell).hash(&mut hasher));
-        Some(hasher.finish())
+        answer.rows.iter().flatten().for_each(|cell| identity(cell).hash(&mut hasher));
+        hasher.finish()
+    }
+
+    pub(crate) fn query(&self, max_rows: usize, environment: Environment) -> Query<'_> {
+        Query { max_rows, environment, ..Query::new(&self.text, &self.parameters) }
     }
 }
 

@@ -94,7 +94,7 @@ impl World {
         let number = self.guest(session)?.node;
         let interface = name.split('.').next().unwrap_or_default();
         // A query sees what the test has written outside a turn.
-        if interface == "sql" {
+        if matches!(interface, "sql" | "database") && !self.guest(session)?.session.is_in_transaction() {
             self.commit_own_turns().await?;
         }
         let node = self.node(number)?;
@@ -151,6 +151,11 @@ impl World {
             self.guest(session)?.check_wait(reason).await?;
         }
         self.commit(session).await?;
+        if matches!(reason, Wait::Fetch | Wait::Socket)
+            && let Some(guest) = self.guests.get_mut(&session)
+        {
+            guest.session.note_output();
+        }
         let Guest { node, kind, .. } = *self.guest(session)?;
         match url {
             Some(url) if self.node(node)?.grants.binds(kind) => self.guest(session)?.check_url(&url),
@@ -173,7 +178,7 @@ impl World {
         let exchange =
             guest.exchange.take().ok_or_else(|| format!("session {session} has no request to answer"))?;
         let response = exchange.respond(&mut guest.session, head).await;
-        Ok(if names_file { encode_response(response) } else { Value::Null })
+        Ok(if names_file || response.status() != status { encode_response(response) } else { Value::Null })
     }
 
     /// Ends a call, and closes its session. The result is an error only if the last commit fails.

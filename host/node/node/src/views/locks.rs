@@ -6,7 +6,6 @@ use numax_api_types::format::{clip, count, span};
 use numax_api_types::{LockFacts, LockKind, LockState, Trouble};
 use numax_locks::HolderState;
 use numax_locks_driver::HeldLock;
-use numax_policy::Capability;
 use numax_runtime::Module;
 use numax_text::escape::escape;
 
@@ -18,7 +17,7 @@ const SHOWN_CHARS: usize = 80;
 
 /// Whether the module's policy lets it take cluster locks.
 pub(crate) fn are_granted(module: &Module) -> bool {
-    module.grant().policy().allows(Capability::Locks, "")
+    module.grant().policy().takes_locks()
 }
 
 pub(crate) fn facts(lock: &HeldLock) -> LockFacts {

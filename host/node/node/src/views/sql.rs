@@ -5,7 +5,7 @@ use std::time::Instant;
 use numax_api_types::format::printable;
 use numax_api_types::{CheckOutcome, CheckResult, CheckResults, ChecksQuery, Problem, SqlQuery, SqlResult};
 use numax_policy::Check;
-use numax_runtime::{Module, QueryError, SqlValue};
+use numax_runtime::{Module, QueryError, SetAside, SqlValue};
 use numax_supervisor::Supervisor;
 use serde_json::{Number, Value, json};
 
@@ -33,7 +33,29 @@ pub(crate) async fn checks(
     for check in module.grant().policy().checks().iter().filter(|it| !(it.settled && query.skip_settled)) {
         checks.push(run_check(modules, &module, check).await?);
     }
+    if module.grant().policy().database().is_some() {
+        checks.extend(set_aside(modules, &module).await?);
+    }
     Ok(CheckResults { checks })
+}
+
+/// A failed check with the rows that break a rule of the schema, if there are any.
+async fn set_aside(modules: &Supervisor, module: &Module) -> Result<Option<CheckResult>, Problem> {
+    let began = Instant::now();
+    let found = modules.set_aside(module, CheckResult::MAX_ROWS as u32 + 1).await.map_err(problem)?;
+    let truncated = found.len() > CheckResult::MAX_ROWS;
+    let cells = |row: SetAside| vec![row.table.into(), row.key.into(), row.reason.into()];
+    let rows = Vec::from_iter(found.into_iter().take(CheckResult::MAX_ROWS).map(cells));
+    let columns = ["table", "key", "reason"].map(str::to_owned).into();
+    Ok((!rows.is_empty()).then(|| CheckResult {
+        name: "_set_aside".to_owned(),
+        settled: false,
+        statement: String::new(),
+        outcome: CheckOutcome::Failed,
+        result: SqlResult { columns, rows, elapsed_us: micros_since(began) },
+        truncated,
+        error: None,
+    }))
 }
 
 /// A fault of the statement is part of the result. Tables that cannot be read are a problem, because a retry may succeed.

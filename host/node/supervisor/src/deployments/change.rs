@@ -80,6 +80,7 @@ impl Change {
         let policy = validate::upload(self.name(), &upload)?;
         let purpose = voters::purpose(&policy, || voters::imports_atomics(&upload.component));
         self.require_voters(purpose, Vec::new())?;
+        self.modules.check_schema(self.name(), &policy).await?;
         let (version, uploaded) = self.add(upload, None, mode).await?;
         let installed = self.install(&version, mode).await;
         self.prune().await?;
@@ -188,6 +189,7 @@ impl Change {
             if self.record.staged.as_ref() == Some(&version.id) {
                 let purpose = voters::purpose(compiled.grant().policy(), || compiled.imports_atomics());
                 self.require_voters(purpose, Vec::new())?;
+                self.modules.check_schema(self.name(), compiled.grant().policy()).await?;
             }
             self.switch(&version, None).await?;
             self.prune().await?;
@@ -384,11 +386,12 @@ impl Change {
         Ok(())
     }
 
-    /// Refuses a release that needs voters, if this node or a linked peer has none.
-    pub(crate) async fn require_voters_in_cluster(&self, upload: &Upload) -> Result<(), Problem> {
+    /// Refuses a release that needs voters, if this node or a linked peer has none, and one whose schema does not fit the rows.
+    pub(crate) async fn check_for_cluster(&self, upload: &Upload) -> Result<(), Problem> {
         let policy = validate::upload(self.name(), upload)?;
         let purpose = voters::purpose(&policy, || voters::imports_atomics(&upload.component));
-        self.require_voters(purpose, self.modules.host().peers_without_voters().await)
+        self.require_voters(purpose, self.modules.host().peers_without_voters().await)?;
+        self.modules.check_schema(self.name(), &policy).await
     }
 
     /// `lacking` names the other nodes that would run the version and have no voters.

@@ -10,6 +10,9 @@ pub(super) fn purpose(policy: &Policy, imports_atomics: impl FnOnce() -> bool) -
     if policy.allows(Capability::Locks, "") || !policy.access(Kind::CLAIMS).write.is_empty() {
         return Some("its locks or claims");
     }
+    if policy.database().is_some() {
+        return Some("its database");
+    }
     (!policy.stores().is_empty() && imports_atomics()).then_some("the atomics of wasi:keyvalue")
 }
 

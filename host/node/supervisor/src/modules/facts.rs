@@ -68,10 +68,11 @@ impl Supervisor {
 
 /// `module` is `None` while the first version is loading. Its tables can already be under construction then.
 fn tables(modules: &Supervisor, name: &str, module: Option<&Module>) -> Option<TablesFacts> {
-    let status = modules.tables(name)?.database;
+    let tables = modules.tables(name)?;
+    let status = tables.database;
     let declared = module.into_iter().flat_map(|module| module.grant().policy().tables());
     Some(TablesFacts {
-        columns: declared.flat_map(columns).collect(),
+        columns: declared.flat_map(columns).chain(tables.stored_columns).collect(),
         rebuild: status.rebuild.map(|rebuild| RebuildFacts {
             table: rebuild.table,
             tables_done: rebuild.tables_done,
@@ -79,6 +80,7 @@ fn tables(modules: &Supervisor, name: &str, module: Option<&Module>) -> Option<T
         }),
         lag_ms: u64::try_from(status.lag.as_millis()).unwrap_or(u64::MAX),
         misfits: status.misfits,
+        set_aside: status.set_aside,
         rebuilds: status.rebuilds,
         bytes: status.file_bytes,
         failure: status.failure,

@@ -561,7 +561,7 @@ fn stays(module: &Module) -> bool {
 }
 
 fn has_tables(module: &Module) -> bool {
-    !module.grant().policy().tables().is_empty()
+    module.grant().policy().has_sql()
 }
 
 fn failed(module: &ModuleConfig, source: RunError) -> ModuleError {

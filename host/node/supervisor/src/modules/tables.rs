@@ -1,6 +1,9 @@
 //! The SQL tables of the node's modules, for operators.
 
-use numax_runtime::{Module, QueryError, Runtime, SqlAnswer, SqlValue, TablesStatus};
+use numax_api_types::Problem;
+use numax_api_types::format::printable;
+use numax_policy::Policy;
+use numax_runtime::{Module, QueryError, Runtime, SetAside, SqlAnswer, SqlValue, TablesStatus};
 
 use super::Supervisor;
 
@@ -48,6 +51,28 @@ impl Supervisor {
         parameters: Vec<SqlValue>,
     ) -> Result<Vec<String>, QueryError> {
         self.runtime_for_query().await?.explain(module, statement, parameters).await
+    }
+
+    /// See [`Runtime::set_aside`].
+    ///
+    /// # Errors
+    /// See [`QueryError`].
+    pub async fn set_aside(&self, module: &Module, limit: u32) -> Result<Vec<SetAside>, QueryError> {
+        self.runtime_for_query().await?.set_aside(module, limit).await
+    }
+
+    /// Refuses a new policy for a module if its schema does not compile, or would hide or alter the rows that the module has now.
+    pub(crate) async fn check_schema(&self, name: &str, new: &Policy) -> Result<(), Problem> {
+        if new.database().is_none() {
+            return Ok(());
+        }
+        let current = self.all().remove(name).and_then(|status| status.module);
+        let old = current.as_ref().map(|module| module.grant().policy());
+        let checked = async { self.runtime_for_query().await?.check_schema(old, new).await };
+        checked.await.map_err(|error| match error {
+            QueryError::Invalid(reason) => Problem::invalid(printable(&reason)),
+            error => Problem::unavailable(printable(&error.to_string())),
+        })
     }
 
     async fn runtime_for_query(&self) -> Result<&Runtime, QueryError> {

@@ -78,6 +78,8 @@ pub(super) fn tables(page: &mut Page, modules: &[ModuleFacts]) {
         .by("module", each(|tables| tables.rebuild.is_some().into()));
     page.gauge("numax_sql_misfits", "Values that do not fit their column's type.")
         .by("module", each(|tables| tables.misfits));
+    page.gauge("numax_sql_rows_set_aside", "Rows of the database that break a rule of its schema.")
+        .by("module", each(|tables| tables.set_aside));
     page.gauge("numax_sql_database_bytes", "Size of the tables' database.")
         .by("module", each(|tables| tables.bytes));
 }

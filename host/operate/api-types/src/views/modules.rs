@@ -44,6 +44,12 @@ impl ModuleFacts {
                 let values = counted(tables.misfits, "value", "values");
                 format!("{name} has {values} of the wrong type in its tables")
             }));
+            problems.extend((tables.set_aside > 0).then(|| {
+                let rows = counted(tables.set_aside, "row", "rows");
+                format!(
+                    "{name} has set {rows} aside for breaking its schema; see `numax sql {name} --checks`"
+                )
+            }));
         }
         let prefix = format!("{name}: ");
         for (what, why) in [("was not reloaded", &self.refused), ("failed last", &self.trouble)] {

@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use numax_policy::Capability;
 use numax_relay::Links;
 use tokio::time::{sleep, sleep_until, timeout};
 
@@ -75,7 +74,7 @@ impl Test<'_> {
         if matches!(kind, FaultKind::Kill | FaultKind::Pause | FaultKind::Cut) {
             self.aim(node, Moment::Writing, AIM_TIMEOUT.min(length / 2)).await?;
         } else if kind == FaultKind::Destroy {
-            let has_locks = self.options.policy.allows(Capability::Locks, "");
+            let has_locks = self.options.policy.takes_locks();
             self.aim(node, if has_locks { Moment::Holding } else { Moment::Writing }, DESTROY_AIM_TIMEOUT)
                 .await?;
             self.deadline.set(Some(Instant::now() + length));

@@ -2,13 +2,14 @@
 
 mod one_call;
 mod proxy;
+mod replay;
 #[cfg(feature = "wasi-03")]
 mod service;
 
 use super::blobs::{Conditions, Download};
 use super::kept::Kept;
 use crate::api::bindings::request::WithRequest;
-use crate::error::RunError;
+use crate::error::{Restart, RunError};
 use crate::gate::{Gate, Tag};
 use crate::instance::Data;
 use crate::module::{Http, Module};
@@ -23,9 +24,12 @@ use numax_limits::{Account, IdleInstances, metered};
 use numax_traces::Span;
 use one_call::Arguments;
 use parking_lot::Mutex;
+use replay::Replay;
 use std::collections::VecDeque;
-use std::pin::pin;
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
@@ -111,10 +115,64 @@ impl InstancePool {
     /// The body of a WASI 0.3 response may be silent for `timeout`.
     pub(super) async fn run(
         self: Arc<Self>,
+        request: Request<WasiBody>,
+        client: Client,
+        head: oneshot::Sender<Head>,
+        timeout: Duration,
+    ) -> Result<(), RunError> {
+        match self.module.grant().policy().database() {
+            // Boxed, so that other requests do not carry this future.
+            Some(_) => Box::pin(self.run_with_restarts(request, client, head, timeout)).await,
+            None => self.run_once(request, client, head, timeout, None).await,
+        }
+    }
+
+    /// Starts the request again in another instance when its queries conflict with another turn's write.
+    async fn run_with_restarts(
+        &self,
+        request: Request<WasiBody>,
+        client: Client,
+        head: oneshot::Sender<Head>,
+        timeout: Duration,
+    ) -> Result<(), RunError> {
+        let (replay, mut request) = Replay::record(request);
+        let mut unanswered = Some((head, replay));
+        let mut restart = None;
+        let mut restarts = 0;
+        loop {
+            let (sender, mut receiver) = oneshot::channel();
+            let mut attempt = pin!(self.run_once(request, client, sender, timeout, restart.take()));
+            let result = poll_fn(|cx| {
+                let polled = attempt.as_mut().poll(cx);
+                if !receiver.is_terminated()
+                    && let Poll::Ready(Ok(response)) = Pin::new(&mut receiver).poll(cx)
+                    && let Some((head, _)) = unanswered.take()
+                {
+                    // This fails if the client has left.
+                    let _ = head.send(response);
+                }
+                polled
+            });
+            let result = result.await;
+            let Err(RunError::Conflict(Some(next))) = &result else { return result };
+            let again = unanswered
+                .as_ref()
+                .filter(|_| restarts < Restart::LIMIT)
+                .and_then(|(_, replay)| replay.again());
+            let Some(again) = again else { return result };
+            request = again;
+            restart = Some(next.clone());
+            restarts += 1;
+        }
+    }
+
+    async fn run_once(
+        &self,
         mut request: Request<WasiBody>,
         client: Client,
         head: oneshot::Sender<Head>,
         timeout: Duration,
+        restart: Option<Restart>,
     ) -> Result<(), RunError> {
         let grant = self.module.grant();
         let queue = Span::queue("instance");
@@ -127,6 +185,9 @@ impl InstancePool {
         }
         join_cookies(request.headers_mut());
         begin_call(&mut instance.slot.store)?;
+        if restart.is_some() {
+            instance.slot.store.data_mut().session.begin_database_call(restart);
+        }
         let meter = instance.slot.store.data().cpu.clone();
         let body = request.extensions_mut().remove();
         let guest = Span::child("guest");
@@ -268,6 +329,9 @@ fn begin_request(
     move |mut response: GuestResponse| {
         if let (Some(plan), Ok(response)) = (live.finish(), &mut response) {
             response.extensions_mut().insert(plan);
+        }
+        if let Ok(response) = &mut response {
+            *response.status_mut() = gate.status_for_client(response.status());
         }
         let offers = offers.finish();
         let download =

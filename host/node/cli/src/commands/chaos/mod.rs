@@ -20,7 +20,7 @@ use numax_chaos::{FailureKind, Options, Outcome, Report};
 use numax_os::children::Group;
 use numax_os::signals::{Listener, Signal};
 use numax_policy::Policy;
-use numax_runtime::sql_dry_run;
+use numax_runtime::{SqlLayout, sql_dry_run};
 use serde_json::json;
 use tokio::net::TcpListener;
 
@@ -124,15 +124,13 @@ async fn test(args: &ChaosArgs, signal_status: &Cell<u8>) -> Result<Report, Fail
     Ok(numax_chaos::run(&options, listener, interrupt, |progress| status.show(progress)).await)
 }
 
-/// The tables that each check reads: those without which its statement does not compile.
+/// The tables that each check reads. The checks have been compiled before.
 fn check_tables(policy: &Policy) -> BTreeMap<String, Vec<String>> {
-    let needs = |statement: &str, name: &str| {
-        let others = Vec::from_iter(policy.tables().iter().filter(|table| table.name != name).cloned());
-        sql_dry_run(&others, statement).is_err()
-    };
+    let Ok(layout) = SqlLayout::of(policy) else { return BTreeMap::new() };
     BTreeMap::from_iter(policy.checks().iter().map(|check| {
-        let names = policy.tables().iter().map(|table| table.name.clone());
-        (check.name.clone(), Vec::from_iter(names.filter(|name| needs(&check.statement, name))))
+        let read = sql_dry_run(&layout, &check.statement).unwrap_or_default().tables;
+        let names = read.into_iter().map(|table| layout.tables()[table].name.clone());
+        (check.name.clone(), names.collect())
     }))
 }
 

@@ -1,19 +1,25 @@
-//! Compiles the `[checks]` of a policy.
+//! Compiles the schema and the `[checks]` of a policy.
 
 use std::path::Path;
 
 use numax_policy::toml_report::{Issue, TomlError};
 use numax_policy::{Policy, PolicyError};
-use numax_runtime::{SqlError, sql_dry_run};
+use numax_runtime::{SqlError, SqlLayout, sql_dry_run};
 
 /// Runs each check on empty tables. Returns a warning for each one that already fails there. `file` is the policy's file.
 pub(crate) fn compile_checks(policy: &Policy, file: &Path) -> Result<Vec<String>, PolicyError> {
+    let invalid =
+        |issues| PolicyError::Invalid(TomlError::new(&file.display().to_string(), policy.text(), issues));
+    let layout = SqlLayout::of(policy).map_err(|error| {
+        let span = policy.text().find("[database]").map_or(0..0, |start| start..start + "[database]".len());
+        invalid(vec![Issue::new(span, error.to_string())])
+    })?;
     let mut warnings = Vec::new();
     let mut issues = Vec::new();
     for check in policy.checks() {
         let key = check.key();
         let issue = |message| Issue::new(check.span.clone(), message);
-        match sql_dry_run(policy.tables(), &check.statement) {
+        match sql_dry_run(&layout, &check.statement) {
             Ok(answer) if answer.rows.is_empty() => {}
             Ok(_) => warnings.push(format!(
                 "`{key}` fails while the tables are empty; a check must select only the rows that break its rule"
@@ -31,5 +37,5 @@ pub(crate) fn compile_checks(policy: &Policy, file: &Path) -> Result<Vec<String>
     if issues.is_empty() {
         return Ok(warnings);
     }
-    Err(PolicyError::Invalid(TomlError::new(&file.display().to_string(), policy.text(), issues)))
+    Err(invalid(issues))
 }
