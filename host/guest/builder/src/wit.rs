@@ -18,9 +18,9 @@ pub const VERSION: &str = "0.2.0";
 
 /// The files of `numax:runtime` itself.
 const NUMAX: &[(&str, &str)] = files!(
-    "blobs.wit" "changes.wit" "claims.wit" "cluster.wit" "common.wit" "counters.wit" "crypto.wit" "docs.wit" "expiring.wit"
-    "jobs.wit" "lifecycle.wit" "lists.wit" "live.wit" "local.wit" "maps.wit" "messaging.wit" "passwords.wit" "registers.wit" "sets.wit"
-    "requests.wit" "sql.wit" "timers.wit" "turn.wit" "worlds.wit"
+    "blobs.wit" "changes.wit" "claims.wit" "cluster.wit" "common.wit" "counters.wit" "crypto.wit" "database.wit" "docs.wit"
+    "expiring.wit" "jobs.wit" "lifecycle.wit" "lists.wit" "live.wit" "local.wit" "maps.wit" "messaging.wit" "passwords.wit"
+    "registers.wit" "sets.wit" "requests.wit" "sql.wit" "timers.wit" "turn.wit" "worlds.wit"
 );
 
 /// The WASI packages it uses, one file each. A package stands after those it uses: that is the order to parse them in.
