@@ -17,6 +17,8 @@ pub enum Error {
     Unavailable(String),
     /// The module's author: what is stored is not the JSON that was expected, or what is to be stored has no such form.
     Json(String),
+    /// The caller: SQLite has refused a statement of [`sql::execute`](crate::sql::execute).
+    Sql(crate::sql::Failure),
 }
 
 /// How the text of `Invalid` begins for a wrong query, and for a wrong parameter of a query.
@@ -34,6 +36,7 @@ impl fmt::Display for Error {
             Self::Quota(what) => write!(f, "over quota: {what}"),
             Self::Unavailable(why) => write!(f, "not available at present: {why}"),
             Self::Json(why) => f.write_str(why),
+            Self::Sql(failure) => write!(f, "SQLite error {}: {}", failure.code, failure.message),
         }
     }
 }

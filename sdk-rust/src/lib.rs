@@ -30,8 +30,8 @@
 //! # Values
 //! A value is named, not opened: [`Counter`], [`PnCounter`], [`Register`], [`Map`], [`Set`], [`List`] and [`Doc`] are
 //! constants, and each call on one is one crossing into the host. [`Maps`] and its like are all values whose keys begin so.
-//! [`local`] is for what stays on this node. [`sql`] queries values, [`expiring`] has values with a deadline, [`claims`] has
-//! unique names, [`blobs`] has files, and `jobs` has queues.
+//! [`local`] is for what stays on this node. [`sql`] has the database and queries, [`expiring`] has values with a deadline,
+//! [`claims`] has unique names, [`blobs`] has files, and `jobs` has queues.
 //!
 //! # Errors
 //! Reading fails with [`Error::Denied`], `Invalid` and `Unavailable`, writing with `Quota` as well; what more is to be said

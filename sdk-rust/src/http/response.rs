@@ -100,7 +100,7 @@ pub(crate) fn parts(error: &Error) -> (u16, String) {
         Error::Quota(_) => (429, "over quota; try again later\n".to_owned()),
         Error::Unavailable(_) => (503, "temporarily unavailable; try again\n".to_owned()),
         Error::Denied(_) => (403, "denied\n".to_owned()),
-        Error::Invalid(_) | Error::Json(_) => (500, "internal error\n".to_owned()),
+        Error::Invalid(_) | Error::Json(_) | Error::Sql(_) => (500, "internal error\n".to_owned()),
     }
 }
 

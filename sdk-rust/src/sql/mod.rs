@@ -1,6 +1,7 @@
-//! Read-only SQL, in SQLite's dialect, on the tables that the policy declares under `[tables]`.
+//! SQL, in SQLite's dialect, on the tables that the policy declares under `[database]` and `[tables]`.
 //!
-//! Each node derives the tables from its merged values. To change a row, write the value that it comes from.
+//! [`execute`] writes to the database. Each node derives `[tables]` from its merged values: to change such a row, write the value
+//! that it comes from.
 //!
 //! ```no_run
 //! # #[cfg(feature = "json")]
@@ -22,12 +23,14 @@
 mod cause;
 #[cfg(feature = "json")]
 mod decode;
+mod execute;
 mod params;
 mod search;
 
 pub use crate::bindings::imports::numax::runtime::sql::{Rows, Value};
 use crate::{Result, host};
 use cause::with_cause;
+pub use execute::{Changed, Failure, execute};
 pub use params::{Params, ToSql};
 pub use search::search_terms;
 

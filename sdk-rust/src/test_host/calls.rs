@@ -65,6 +65,9 @@ interfaces! {
         get_many(keys: &[String]) -> Vec<u64>;
         entries(within: &Range) -> wit::counters::Page;
     }
+    database {
+        execute(statement: &str, parameters: &[wit::sql::Value]) -> wit::database::Outcome;
+    }
     docs {
         get(key: &str, part: &str) -> String;
         json(key: &str) -> String;

@@ -134,6 +134,13 @@ decode! {
         "left" => Some(Self::Left),
         _ => None,
     };
+    // The SDK does not call `execute-packed`.
+    database::Cells: |json| Decode::decode(&json["val"]).map(Self::Values);
+    database::Outcome: |json| match json["tag"].as_str()? {
+        "done" => Decode::decode(&json["val"]).map(Self::Done),
+        "failed" => Decode::decode(&json["val"]).map(Self::Failed),
+        _ => None,
+    };
     sql::Value: |json| match json["tag"].as_str()? {
         "null" => Some(Self::Null),
         "integer" => Decode::decode(&json["val"]).map(Self::Integer),
@@ -156,6 +163,8 @@ records! {
     cluster::Peer { id, name, addresses, state, rtt_micros }
     common::KeyPage { keys, next }
     counters::Page { entries, next }
+    database::Changed { columns, types, rows, changes, last_id }
+    database::Failure { code, message }
     lists::Page { entries, next }
     local::Page { entries, next }
     maps::Page { entries, next }

@@ -3,6 +3,7 @@
 
 mod blobs;
 mod claims;
+mod database;
 mod expiring;
 mod grants;
 mod jobs;
