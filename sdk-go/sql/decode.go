@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"numax.dev/sdk/internal/cells"
 )
 
 // scanner is database/sql.Scanner. Importing that package would make every guest that queries larger.
@@ -26,13 +28,13 @@ func decode(result Result, rows reflect.Value) error {
 	if err != nil {
 		return err
 	}
-	for i, cells := range result.Rows {
+	for i, values := range result.Rows {
 		row := rows.Index(i)
 		if isPointer {
 			row.Set(reflect.New(rowType))
 			row = row.Elem()
 		}
-		for column, cell := range cells {
+		for column, cell := range values {
 			if err := set(row, column, cell); err != nil {
 				return fmt.Errorf("column %q: %w", result.Columns[column], err)
 			}
@@ -125,7 +127,7 @@ func assign(into reflect.Value, cell any) error {
 			return nil
 		}
 	case []byte:
-		if isBytes(into.Type()) {
+		if cells.IsBytes(into.Type()) {
 			into.SetBytes(cell)
 			return nil
 		}
@@ -156,7 +158,7 @@ func assignText(into reflect.Value, text string) error {
 	switch kind := into.Kind(); {
 	case kind == reflect.String:
 		into.SetString(text)
-	case isBytes(into.Type()):
+	case cells.IsBytes(into.Type()):
 		into.SetBytes([]byte(text))
 	case kind == reflect.Struct || kind == reflect.Map || kind == reflect.Slice || kind == reflect.Array:
 		return json.Unmarshal([]byte(text), into.Addr().Interface())

@@ -1,5 +1,6 @@
-// Package sql runs read-only SQL, in SQLite's dialect, on the tables that the policy declares under [tables]. Each node derives
-// the tables from its merged values. To change a row, write the value that it comes from.
+// Package sql runs read-only SQL, in SQLite's dialect, on the tables that the policy declares under [tables] and [database].
+// Each node derives [tables] from its merged values: to change a row, write the value that it comes from. Package database writes to
+// the tables of [database].
 //
 //	type Article struct {
 //		ID    string
@@ -25,6 +26,7 @@ import (
 
 	host "numax.dev/sdk/internal/bind/numax_runtime_sql"
 	"numax.dev/sdk/internal/call"
+	"numax.dev/sdk/internal/cells"
 )
 
 // Result is an untyped result. A cell is nil, an int64, a float64, a string or a []byte.
@@ -35,7 +37,7 @@ type Result struct {
 
 // Rows runs one SELECT statement, and returns its rows as they are. It sees what this node had committed when the call began.
 func Rows(statement string, parameters ...any) (Result, error) {
-	values, err := bindAll(parameters)
+	values, err := cells.BindAll(parameters)
 	if err != nil {
 		return Result{}, err
 	}
@@ -44,7 +46,7 @@ func Rows(statement string, parameters ...any) (Result, error) {
 	for i, values := range raw.Rows {
 		rows[i] = make([]any, len(values))
 		for j, value := range values {
-			rows[i][j] = cell(value)
+			rows[i][j] = cells.Plain(value)
 		}
 	}
 	return Result{raw.Columns, rows}, withCause(err, values)
@@ -83,7 +85,7 @@ func First[T any](statement string, parameters ...any) (row T, found bool, err e
 // Follow is like numax.Follow, for a query of at most 1,000 rows. The client receives the result, and the whole result again
 // whenever it changes. Events number the queries of a request from 0. It is numax.ErrInvalid outside a GET request.
 func Follow(statement string, parameters ...any) error {
-	values, err := bindAll(parameters)
+	values, err := cells.BindAll(parameters)
 	if err != nil {
 		return err
 	}
@@ -97,21 +99,7 @@ func withCause(err error, parameters []host.Value) error {
 	}
 	texts := make([]string, len(parameters))
 	for i, parameter := range parameters {
-		texts[i], _ = cell(parameter).(string)
+		texts[i], _ = cells.Plain(parameter).(string)
 	}
 	return call.OfQuery(err, texts)
-}
-
-func cell(value host.Value) any {
-	switch value.Tag() {
-	case host.ValueInteger:
-		return value.Integer()
-	case host.ValueReal:
-		return value.Real()
-	case host.ValueText:
-		return value.Text()
-	case host.ValueBlob:
-		return value.Blob()
-	}
-	return nil
 }

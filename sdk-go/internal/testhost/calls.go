@@ -10,6 +10,7 @@ import (
 	"numax.dev/sdk/internal/bind/numax_runtime_claims"
 	"numax.dev/sdk/internal/bind/numax_runtime_cluster"
 	"numax.dev/sdk/internal/bind/numax_runtime_counters"
+	"numax.dev/sdk/internal/bind/numax_runtime_database"
 	"numax.dev/sdk/internal/bind/numax_runtime_docs"
 	"numax.dev/sdk/internal/bind/numax_runtime_expiring"
 	"numax.dev/sdk/internal/bind/numax_runtime_info"
@@ -35,6 +36,7 @@ var interfaces = map[string]any{
 	"claims":      &numax_runtime_claims.Memory,
 	"cluster":     &numax_runtime_cluster.Memory,
 	"counters":    &numax_runtime_counters.Memory,
+	"database":    &numax_runtime_database.Memory,
 	"docs":        &numax_runtime_docs.Memory,
 	"expiring":    &numax_runtime_expiring.Memory,
 	"info":        &numax_runtime_info.Memory,

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"unicode"
 
+	database "numax.dev/sdk/internal/bind/numax_runtime_database"
 	job "numax.dev/sdk/internal/bind/numax_runtime_job_handler"
 	lists "numax.dev/sdk/internal/bind/numax_runtime_lists"
 	sql "numax.dev/sdk/internal/bind/numax_runtime_sql"
@@ -106,11 +107,24 @@ func Decode(x, pointer any) {
 		*pointer = x
 	case *sql.Value:
 		*pointer = decodeCell(object)
+	case *database.Outcome:
+		if object["tag"] == "done" {
+			*pointer = database.MakeOutcomeDone(decodePayload[database.Changed](object))
+		} else {
+			*pointer = database.MakeOutcomeFailed(decodePayload[database.Failure](object))
+		}
+	case *database.Cells: // the SDK does not call execute-packed
+		*pointer = database.MakeCellsValues(decodePayload[[][]sql.Value](object))
 	case interface{ Fill() any }:
 		Decode(x, pointer.Fill())
 	default:
 		decodeInto(x, reflect.ValueOf(pointer).Elem())
 	}
+}
+
+func decodePayload[T any](variant map[string]any) (value T) {
+	Decode(variant["val"], &value)
+	return value
 }
 
 func decodeInto(x any, target reflect.Value) {

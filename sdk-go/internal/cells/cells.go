@@ -1,4 +1,5 @@
-package sql
+// Package cells converts between Go's values and those of SQL.
+package cells
 
 import (
 	"database/sql/driver"
@@ -12,7 +13,8 @@ import (
 	"numax.dev/sdk/internal/call"
 )
 
-func bindAll(parameters []any) ([]host.Value, error) {
+// BindAll converts the parameters of a statement. Package sql lists the types.
+func BindAll(parameters []any) ([]host.Value, error) {
 	values := make([]host.Value, len(parameters))
 	for i, parameter := range parameters {
 		var err error
@@ -70,12 +72,28 @@ func bindPlain(parameter any) (host.Value, error) {
 		return host.MakeValueReal(v.Float()), nil
 	case v.Kind() == reflect.String:
 		return host.MakeValueText(v.String()), call.Check(v.String())
-	case isBytes(v.Type()):
+	case IsBytes(v.Type()):
 		return host.MakeValueBlob(v.Bytes()), nil
 	}
 	return null, fmt.Errorf("SQL has no value for a %T; pass a number, a string, []byte or numax.JSON(…)", parameter)
 }
 
-func isBytes(t reflect.Type) bool {
+// IsBytes reports whether t is a slice of bytes.
+func IsBytes(t reflect.Type) bool {
 	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8
+}
+
+// Plain is a cell as nil, an int64, a float64, a string or a []byte.
+func Plain(value host.Value) any {
+	switch value.Tag() {
+	case host.ValueInteger:
+		return value.Integer()
+	case host.ValueReal:
+		return value.Real()
+	case host.ValueText:
+		return value.Text()
+	case host.ValueBlob:
+		return value.Blob()
+	}
+	return nil
 }
