@@ -1,8 +1,9 @@
-"""Read-only queries, in SQLite's dialect, on the tables that the policy declares under `[tables]`."""
+"""Read-only queries, in SQLite's dialect, on the tables that the policy declares under `[tables]` and `[database]`."""
 
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from typing import Any, NamedTuple, TypeAlias
 
 from numax import _host
@@ -34,8 +35,18 @@ def _cell(x: Parameter, number: int) -> Any:
     raise TypeError(f"{what} must be a str, int, float, bool, bytes or None, not {type(x).__name__}{hint}")
 
 
+def _arguments(statement: str, parameters: Sequence[Parameter]) -> tuple[str, list[Any]]:
+    """A statement and its parameters as the host takes them."""
+    return text(statement, "a statement"), [_cell(x, number) for number, x in enumerate(parameters, 1)]
+
+
+def _cells(row: list[Any]) -> list[Any]:
+    """The values of a row that the host has not packed as JSON."""
+    return [getattr(cell, "value", None) for cell in row]
+
+
 def _run(function: Any, statement: str, parameters: tuple[Parameter, ...]) -> Any:
-    arguments = text(statement, "a statement"), [_cell(x, number) for number, x in enumerate(parameters, 1)]
+    arguments = _arguments(statement, parameters)
     try:
         return call(function, *arguments)
     except Invalid as error:
@@ -69,7 +80,7 @@ class Sql:
         columns = result.columns
         if len(set(columns)) < len(columns):
             raise query_error(Invalid(f"the result has two columns named {max(columns, key=columns.count)!r}; rename one with AS"), ())
-        return [{name: getattr(cell, "value", None) for name, cell in zip(columns, row, strict=True)} for row in result.rows]
+        return [dict(zip(columns, _cells(row), strict=True)) for row in result.rows]
 
     def live(self, statement: str, *parameters: Parameter) -> LiveQuery:
         """Names a query of at most 1,000 rows for `follow`."""

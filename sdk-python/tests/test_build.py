@@ -59,7 +59,7 @@ class Interfaces(unittest.TestCase):
         self.assertEqual(self.interfaces(app="from numax.others import peers\n" + RUN), ["cluster", "run"])
 
     def test_what_cannot_be_told_imports_all(self) -> None:
-        everything = set(build.INTERFACES) - {"sql", "expiring", "claims", "blobs", "jobs", "crypto"}
+        everything = set(build.INTERFACES) - {"sql", "expiring", "claims", "blobs", "jobs", "crypto", "database"}
         self.assertLess(everything, set(self.interfaces(app="from numax import *\n" + RUN)))
         self.assertLess(everything, set(self.interfaces(app="import numax\ndef run(): print(dir(numax))\n")))
 
@@ -72,6 +72,11 @@ class Interfaces(unittest.TestCase):
         self.assertEqual(newer("from numax import Expiring, sql\n" + RUN), {"expiring", "sql"})
         self.assertEqual(newer("from numax import *\ndef run(): Blob('a').remove()\n"), {"blobs"})
         self.assertEqual(newer("import numax\ndef run(): getattr(numax, 'claims')\n"), {"claims"})
+
+    def test_only_the_drivers_and_their_address_import_the_database(self) -> None:
+        for line in ("from numax import dbapi", "from numax.dbapi import connect", "import numax.sqlalchemy", "URL = 'sqlite+numax://'"):
+            self.assertEqual(self.interfaces(app=f"{line}\n{RUN}"), ["database", "run"], line)
+        self.assertNotIn("database", self.interfaces(app="import sqlalchemy\nfrom numax import *\nsqlalchemy.text(sql)\n" + RUN))
 
     def test_only_the_queues_of_numax_export_a_job_handler(self) -> None:
         self.assertEqual(self.interfaces(app="from numax import queue\nqueue('a', print)\n"), ["jobs", "job-handler"])
@@ -93,7 +98,7 @@ class Interfaces(unittest.TestCase):
         offered = {name for names in build.INTERFACES.values() for name in names}
         without = {"Change", "Denied", "HttpError", "Invalid", "Json", "Message", "NumaxError", "Peer", "Quota", "Request", "wsgi", "Response"}
         without |= {"BlobInfo", "Unavailable", "Value", "asgi", "id", "in_turns", "on_peer", "turn"}
-        self.assertEqual({*numax.__all__, "queue"}, offered | without | {"InvalidToken"})
+        self.assertEqual({*numax.__all__, "queue", "dbapi", "sqlalchemy"}, offered | without | {"InvalidToken"})
         self.assertLess(set(build.REGISTERED), set(numax.__all__))
 
 

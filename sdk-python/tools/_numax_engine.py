@@ -22,14 +22,14 @@ import wit_world
 from componentize_py_types import Err
 from wit_world.exports import job_handler
 from wit_world.imports import (
-    blobs, changes, claims, cluster, common, counters, crypto, docs, environment, expiring, http_types, info, jobs, lists, live, local,
-    maps, messaging, monotonic_clock, outgoing_handler, passwords, pn_counters, registers, sets, sql, timers, turn,  # noqa: F401
+    blobs, changes, claims, cluster, common, counters, crypto, database, docs, environment, expiring, http_types, info, jobs, lists, live,
+    local, maps, messaging, monotonic_clock, outgoing_handler, passwords, pn_counters, registers, sets, sql, timers, turn,  # noqa: F401
 )
 
 INTERFACES = {
     interface.__name__.rpartition(".")[2]: interface
     for interface in (
-        blobs, changes, claims, cluster, counters, crypto, docs, expiring, info, jobs, lists, live, local, maps, messaging,
+        blobs, changes, claims, cluster, counters, crypto, database, docs, expiring, info, jobs, lists, live, local, maps, messaging,
         outgoing_handler, passwords, pn_counters, registers, sets, sql, timers, turn,
     )
 }
@@ -172,6 +172,8 @@ def library_imports(named: list[str]) -> list[str]:
     needed = ["crypto"] if packages or "hashlib" in named or "hashlib" in sys.modules else []
     if packages or "http.client" in sys.modules or {"http", "urllib", "xmlrpc"}.intersection(named):
         needed += ["outgoing-handler", "info"]
+    if "numax.dbapi" in sys.modules:
+        needed.append("database")
     return needed
 
 

@@ -39,6 +39,7 @@ INTERFACES = {
     "lists": ["List", "Lists"],
     "docs": ["Doc", "Docs"],
     "sql": ["sql"],
+    "database": ["dbapi", "sqlalchemy"],
     "expiring": ["Expiring"],
     "claims": ["claims"],
     "blobs": ["Blob", "Blobs"],
@@ -58,6 +59,9 @@ INTERFACES = {
 
 SPELLED_OUT = {name for interface in ("sql", "expiring", "claims", "blobs", "crypto") for name in INTERFACES[interface]}
 """Names that count only if the file mentions them, even after `from numax import *`. Older nodes lack their interfaces."""
+
+ADDRESS = "sqlite+numax:"
+"""How SQLAlchemy's address of the module's database begins. A file that has it uses `numax.sqlalchemy`."""
 
 ALWAYS = ["environment", "turn"]
 """Interfaces that the SDK itself needs. There is nothing to grant for them."""
@@ -133,6 +137,8 @@ class Source:
         """The names of `numax` that it uses; all of them if that cannot be told."""
         names = {name.rpartition(".")[2] for name in self.modules() if name.startswith("numax.")}
         packages = {local for local, name in self.names.items() if name == "numax"}
+        if any(word.startswith(ADDRESS) for word in self.words()):
+            names.add("sqlalchemy")
         attributes = 0
         uses = 0
         for node in ast.walk(self.tree):
@@ -144,6 +150,7 @@ class Source:
         everything = {name for offered in INTERFACES.values() for name in offered}
         everything -= SPELLED_OUT - names - set(self.words())
         everything -= set(INTERFACES["jobs"]) - names  # The word alone is too common, and `import *` leaves the name out.
+        everything -= set(INTERFACES["database"]) - names  # `import *` leaves these modules out too.
         return everything if uses != attributes or "*" in names else names
 
     def words(self) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""Makes web frameworks roll the turn back when the app raises an exception.
+"""Makes web frameworks roll the turn back when the app raises an exception, and tells SQLAlchemy of the dialect.
 
 A framework turns an exception such as `abort(409)` into an ordinary response, which would commit. The rollback comes before the
 app's own error handler, whose writes therefore stay.
@@ -85,3 +85,8 @@ def adapt_django_middleware(module: Any) -> None:
 
 def adapt_rest_framework(module: Any) -> None:
     _roll_back_before(module.APIView, "handle_exception")
+
+
+def adapt_sqlalchemy(module: Any) -> None:
+    """Outside a component, an entry point does this."""
+    module.registry.register("sqlite.numax", "numax.sqlalchemy", "Dialect")

@@ -21,6 +21,7 @@ ADAPTERS = {
     "http.client": ("http_client", "adapt_http_client"),
     "httpx": ("httpx_transport", "adapt_httpx"),
     "rest_framework.views": ("frameworks", "adapt_rest_framework"),
+    "sqlalchemy.dialects": ("frameworks", "adapt_sqlalchemy"),
     "starlette._exception_handler": ("frameworks", "adapt_starlette"),
     "urllib3.connection": ("http_client", "adapt_urllib3"),
     "zoneinfo": ("stdlib", "adapt_zoneinfo"),
