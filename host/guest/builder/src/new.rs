@@ -38,18 +38,31 @@ const LOGIN_EXAMPLE: &Files = login_example!(
 const SQL: &str = "sql";
 
 /// The languages of the template `sql`. Each has its own files, and where they go.
-const SQL_VARIANTS: &[(&str, &Files)] = &[(
-    "ts",
-    &[
-        ("sql/ts/main.ts", "main.ts"),
-        ("sql/ts/main.test.ts", "main.test.ts"),
-        ("sql/ts/schema.ts", "schema.ts"),
-        ("sql/ts/schema.sql", "schema.sql"),
-        ("sql/ts/load.js", "load.js"),
-        ("sql/ts/package.json", "package.json"),
-        ("js/tsconfig.json", "tsconfig.json"),
-    ],
-)];
+const SQL_VARIANTS: &[(&str, &Files)] = &[
+    (
+        "ts",
+        &[
+            ("sql/ts/main.ts", "main.ts"),
+            ("sql/ts/main.test.ts", "main.test.ts"),
+            ("sql/ts/schema.ts", "schema.ts"),
+            ("sql/ts/schema.sql", "schema.sql"),
+            ("sql/ts/load.js", "load.js"),
+            ("sql/ts/package.json", "package.json"),
+            ("js/tsconfig.json", "tsconfig.json"),
+        ],
+    ),
+    (
+        "python",
+        &[
+            ("sql/python/app.py", "app.py"),
+            ("sql/python/test_app.py", "test_app.py"),
+            ("sql/python/models.py", "models.py"),
+            ("sql/python/schema.sql", "schema.sql"),
+            ("sql/python/load.py", "load.py"),
+            ("sql/python/pyproject.toml", "pyproject.toml"),
+        ],
+    ),
+];
 
 /// The languages, as `--lang` names them.
 pub const LANGS: [&str; 5] = ["rust", "go", "js", "ts", "python"];
