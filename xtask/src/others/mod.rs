@@ -7,6 +7,7 @@ pub mod browser;
 mod collector;
 mod console;
 mod discovery;
+mod drivers;
 mod guests;
 mod guide;
 mod login;
@@ -72,6 +73,8 @@ const GUESTS: &[GuestCase] = &[
     ("browser", browser::TOOLS, browser::example_apps),
     ("login", login::TOOLS, login::libraries),
     ("drizzle_and_kysely", &[], orms::drizzle_and_kysely),
+    ("sqlalchemy", &[], drivers::sqlalchemy),
+    ("gorm_and_sqlx", &[], drivers::gorm_and_sqlx),
     ("legacy_c", &[("clang", "clang"), ("wasm-ld", "lld")], guests::legacy_c),
     ("other_hosts", &[], guests::other_hosts),
     ("wasi_03", &[], wasi03::guests_of_other_tools),

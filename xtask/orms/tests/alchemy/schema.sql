@@ -1,0 +1,16 @@
+CREATE TABLE users (
+  id INTEGER NOT NULL,
+  name VARCHAR NOT NULL,
+  admin BOOLEAN NOT NULL,
+  joined DATETIME DEFAULT CURRENT_TIMESTAMP NOT NULL,
+  photo BLOB,
+  settings JSON,
+  PRIMARY KEY (id),
+  UNIQUE (name)
+);
+CREATE TABLE posts (
+  id INTEGER NOT NULL,
+  author_id INTEGER NOT NULL,
+  PRIMARY KEY (id),
+  FOREIGN KEY(author_id) REFERENCES users (id)
+);
