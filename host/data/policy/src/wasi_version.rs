@@ -15,7 +15,9 @@ impl WasiVersion {
     #[must_use]
     pub fn of(name: &str) -> Self {
         let is_async = name.starts_with("wasi:") && name.contains("@0.3.")
-            || ["spin:key-value/", "spin:variables/"].iter().any(|package| name.starts_with(package));
+            || ["spin:key-value/", "spin:sqlite/sqlite@3.1", "spin:variables/"]
+                .iter()
+                .any(|package| name.starts_with(package));
         if is_async { Self::P3 } else { Self::P2 }
     }
 }

@@ -1,4 +1,4 @@
-//! What components of other hosts import: wasi:keyvalue, wasi:config, wasi:logging, and Spin's key-value and variables.
+//! What components of other hosts import: wasi:keyvalue, wasi:config, wasi:logging, and Spin's key-value, SQLite and variables.
 //!
 //! The same few functions go by many names, one for each draft. So they are linked by hand, in loops, instead of through
 //! generated bindings for each name. A test runs a guest whose bindings are generated from `wit/compat/`.
@@ -6,6 +6,9 @@
 mod config;
 pub(crate) mod keyvalue;
 mod logging;
+mod sqlite;
+#[cfg(feature = "wasi-03")]
+mod stream;
 
 use crate::import_table::{COMPAT, Interface};
 use crate::instance::Data;
@@ -14,6 +17,7 @@ use wasmtime::component::Linker;
 pub(crate) fn add_to_linker(linker: &mut Linker<Data>) -> wasmtime::Result<()> {
     keyvalue::add_to_linker(linker)?;
     config::add_to_linker(linker)?;
+    sqlite::add_to_linker(linker)?;
     logging::add_to_linker(linker)
 }
 
@@ -21,6 +25,7 @@ pub(crate) fn add_to_linker(linker: &mut Linker<Data>) -> wasmtime::Result<()> {
 #[cfg(feature = "wasi-03")]
 pub(crate) fn add_async_to_linker(linker: &mut Linker<Data>) -> wasmtime::Result<()> {
     keyvalue::spin_async::add_to_linker(linker)?;
+    sqlite::spin_async::add_to_linker(linker)?;
     config::add_async_to_linker(linker)
 }
 

@@ -2,7 +2,7 @@
 
 use super::Needs::{Empty, Grant, Handle, Nothing};
 use super::Turn::{Harmless, Point};
-use super::{Function, Interface, f};
+use super::{DATABASE, Function, Interface, f};
 use numax_policy::Capability::{Env, KeyValue};
 
 const fn on_bucket(name: &'static str) -> Function {
@@ -36,6 +36,14 @@ const BATCH: &[Function] = &[on_bucket("get-many"), on_bucket("set-many"), on_bu
 const SETTING: Function = f("get", Harmless, Grant(Env));
 const CONFIG: &[Function] = &[SETTING, f("get-all", Harmless, Empty("the settings that the policy names"))];
 const LOGGING: &[Function] = &[f("log", Harmless, Nothing("every module may log"))];
+const OPEN_SQLITE: Function = f("[static]connection.open", Harmless, DATABASE);
+const EXECUTE: Function = f("[method]connection.execute", Harmless, DATABASE);
+const SQLITE: &[Function] = &[
+    OPEN_SQLITE,
+    EXECUTE,
+    f("[method]connection.last-insert-rowid", Harmless, DATABASE),
+    f("[method]connection.changes", Harmless, DATABASE),
+];
 
 /// The interfaces of other hosts.
 pub const COMPAT: &[Interface] = &[
@@ -52,5 +60,7 @@ pub const COMPAT: &[Interface] = &[
     Interface { name: "wasi:logging/logging", version: "", functions: LOGGING },
     Interface { name: "wasi:logging/logging", version: "0.1.0-draft", functions: LOGGING },
     Interface { name: "fermyon:spin/key-value", version: "2.0.0", functions: SPIN_STORE },
+    Interface { name: "fermyon:spin/sqlite", version: "2.0.0", functions: &[OPEN_SQLITE, EXECUTE] },
+    Interface { name: "spin:sqlite/sqlite", version: "3.0.0", functions: SQLITE },
     Interface { name: "fermyon:spin/variables", version: "2.0.0", functions: &[SETTING] },
 ];

@@ -76,6 +76,9 @@ const IO: Needs = Needs::Nothing("works on what the guest has");
 /// Requests and responses are values until they are sent.
 const HTTP: Needs = Needs::Nothing("builds or reads a message");
 
+/// The section `[database]` is its own grant.
+const DATABASE: Needs = Needs::Nothing("the database of its policy");
+
 const fn f(name: &'static str, turn: Turn, needs: Needs) -> Function {
     Function { name, turn, needs }
 }

@@ -62,10 +62,7 @@ pub(super) const NUMAX: &[Interface] = &[
     Interface {
         name: "numax:runtime/database",
         version: VERSION,
-        functions: &[
-            f("execute", Harmless, Nothing("the database of its policy")),
-            f("execute-packed", Harmless, Nothing("the database of its policy")),
-        ],
+        functions: &[f("execute", Harmless, super::DATABASE), f("execute-packed", Harmless, super::DATABASE)],
     },
     values!("numax:runtime/expiring", Of(Kind::EXPIRING), "get" "count"; "set" "remove" "increment"),
     Interface {

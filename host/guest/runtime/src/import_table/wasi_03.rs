@@ -89,6 +89,16 @@ pub const INTERFACES: &[Interface] = &[
         ],
     },
     Interface {
+        name: "spin:sqlite/sqlite",
+        version: "3.1.0",
+        functions: harmless!(
+            super::DATABASE =>
+            "[static]connection.open" "[method]connection.execute" "[method]connection.last-insert-rowid"
+            "[method]connection.changes" "[static]connection.open-async" "[method]connection.execute-async"
+            "[method]connection.last-insert-rowid-async" "[method]connection.changes-async"
+        ),
+    },
+    Interface {
         name: "spin:variables/variables",
         version: "3.0.0",
         functions: harmless!(Grant(Env) => "get"),

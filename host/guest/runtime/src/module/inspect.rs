@@ -90,7 +90,8 @@ fn versions(name: &str) -> Vec<Interface> {
 
 fn compatible<'a>(versions: &'a [Interface], name: &str) -> Option<&'a Interface> {
     let version = compatibility(Named::parse(name).version.unwrap_or_default());
-    versions.iter().find(|offered| compatibility(offered.version) == version)
+    // A later version has more functions.
+    versions.iter().rfind(|offered| compatibility(offered.version) == version)
 }
 
 fn status(name: &str, functions: &[&str], policy: &Policy) -> ImportStatus {

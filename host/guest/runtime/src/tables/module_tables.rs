@@ -30,6 +30,7 @@ pub(crate) struct ModuleTables {
     query_time: Arc<Histogram>,
     turn_permits: Permits,
     logged_scans: Mutex<HashSet<blake3::Hash>>,
+    logged_unlisted: Mutex<HashSet<blake3::Hash>>,
 }
 
 impl ModuleTables {
@@ -55,6 +56,7 @@ impl ModuleTables {
             query_time,
             turn_permits: Permits::new(queries),
             logged_scans: Mutex::default(),
+            logged_unlisted: Mutex::default(),
         }
     }
 
@@ -123,6 +125,20 @@ impl ModuleTables {
         let executed = self.database.execute(view, plan, &query, ids, keep_going);
         self.query_time.record(began.elapsed());
         executed.inspect(|executed| self.log_scan(query.statement, &executed.answer))
+    }
+
+    /// Tells the author of a module with `merge` which statements still need a majority.
+    pub(crate) fn log_unlisted(&self, text: &str, plan: &Write) {
+        let mut logged = self.logged_unlisted.lock();
+        if logged.len() < MAX_LOGGED_SCANS && logged.insert(blake3::hash(text.as_bytes())) {
+            // `numax dev` reads the field `unlisted`.
+            tracing::info!(
+                module = %self.module,
+                unlisted = plan.unlisted.join(", ").as_str(),
+                statement = &text[..text.floor_char_boundary(MAX_LOGGED_STATEMENT)],
+                "a statement needs a majority, because it writes what `database.merge` does not list"
+            );
+        }
     }
 
     fn log_scan(&self, text: &str, answer: &Answer) {

@@ -99,7 +99,7 @@ macro_rules! on_bucket {
     };
 }
 
-pub(super) fn resource<T: Send + 'static>(l: &mut Instance<'_>, name: &str) -> Result<()> {
+pub(in crate::compat) fn resource<T: Send + 'static>(l: &mut Instance<'_>, name: &str) -> Result<()> {
     l.resource(name, ResourceType::host::<T>(), |mut cx, rep| {
         cx.data_mut().table.delete(Resource::<T>::new_own(rep))?;
         Ok(())

@@ -16,7 +16,7 @@ mod linker;
 pub(super) mod spin_async;
 mod watcher;
 
-pub(super) use linker::add_to_linker;
+pub(super) use linker::{add_to_linker, resource};
 pub(crate) use watcher::{Watcher, WatcherIndices, by_key, is_granted, page, watches};
 
 use crate::error::RunError;

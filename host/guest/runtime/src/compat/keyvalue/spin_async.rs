@@ -2,19 +2,11 @@
 
 use super::bucket::{Bucket, memory_of};
 use super::linker::{SpinError, resource, told};
+use crate::compat::stream::Items;
 use crate::instance::concurrent::with_data;
 use crate::instance::{Data, bytes_of};
-use numax_limits::Reservation;
-use std::pin::Pin;
-use std::task::{Context, Poll};
-use wasmtime::component::{
-    Accessor, Destination, FutureReader, Linker, Resource, StreamProducer, StreamReader, StreamResult,
-    VecBuffer,
-};
-use wasmtime::{Result, StoreContextMut};
-
-/// Keys that a stream hands to wasmtime at once. wasmtime's buffer is not counted as the module's memory.
-const CHUNK: usize = 16;
+use wasmtime::Result;
+use wasmtime::component::{Accessor, FutureReader, Linker, Resource, StreamReader};
 
 type Handle = Resource<Bucket>;
 
@@ -78,7 +70,7 @@ async fn keys(
                 Err(error) => (Vec::new(), Err::<(), SpinError>(error)),
             };
             let memory = data.session.memory.reserve(memory_of(&keys) as u64)?;
-            Ok((Keys { rest: keys.into_iter(), _memory: memory }, outcome))
+            Ok((Items::new(keys, memory), outcome))
         })
     });
     let (keys, outcome) = listing.await?;
@@ -86,25 +78,4 @@ async fn keys(
         let outcome = std::future::ready(wasmtime::error::Ok(outcome));
         Ok((StreamReader::new(&mut store, keys)?, FutureReader::new(&mut store, outcome)?))
     })
-}
-
-struct Keys {
-    rest: std::vec::IntoIter<String>,
-    _memory: Reservation,
-}
-
-impl StreamProducer<Data> for Keys {
-    type Item = String;
-    type Buffer = VecBuffer<String>;
-
-    fn poll_produce<'a>(
-        mut self: Pin<&mut Self>,
-        _: &mut Context<'_>,
-        _: StoreContextMut<'a, Data>,
-        mut destination: Destination<'a, String, VecBuffer<String>>,
-        _: bool,
-    ) -> Poll<Result<StreamResult>> {
-        destination.set_buffer(Vec::from_iter(self.rest.by_ref().take(CHUNK)).into());
-        Poll::Ready(Ok(if self.rest.len() == 0 { StreamResult::Dropped } else { StreamResult::Completed }))
-    }
 }

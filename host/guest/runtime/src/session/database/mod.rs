@@ -53,6 +53,11 @@ impl Session {
         self.database.is_in_transaction()
     }
 
+    /// The last id that the call has inserted, and how many rows its last write has changed.
+    pub(crate) fn last_write(&self) -> (i64, u64) {
+        (self.database.last_id, self.database.changes)
+    }
+
     /// Called before each commit. A commit inside a transaction would store a part of it.
     pub(super) fn forbid_open_transaction(&mut self) -> Result<(), RunError> {
         if !self.database.has_open_writes() {
@@ -184,6 +189,9 @@ impl Session {
         // The lock must not be held through a rebuild.
         tables.rebuilt().await?;
         if !plan.unlisted.is_empty() {
+            if self.grant.policy().database().is_some_and(|database| !database.merge.is_empty()) {
+                tables.log_unlisted(&statement.text, &plan);
+            }
             self.lock_for_write().await?;
         }
         let slot = if plan.needs_slot { Some(self.id_slot().await?) } else { None };
