@@ -4,7 +4,10 @@ use bytes::Bytes;
 use numax_api_types::{UndoEntry, UndoOutcome};
 use numax_crdt::{Key, Kind, Position, family::lists};
 use numax_expiry::{Row as ExpiringRow, Timer};
-use numax_store_tools::{extended::readable, import::NO_RESTORE};
+use numax_store_tools::{
+    extended::readable,
+    import::{NO_RESTORE, is_id_field},
+};
 
 use crate::{
     UndoError,
@@ -40,6 +43,9 @@ pub(crate) fn undo(
             return windows::undo(past, writer, key, name, window);
         }
         if before == after || kind == Kind::EXPIRING && Timer::target(&name).is_some() {
+            return Ok(());
+        }
+        if kind == Kind::Map && is_id_field(key, &name) {
             return Ok(());
         }
         // The two rows of a list element are neighbours.

@@ -240,11 +240,7 @@ impl Database {
     /// As for [`Database::query`].
     pub fn set_aside(&self, limit: u32) -> Result<Vec<SetAside>, Error> {
         let Some(schema) = &self.0.shared.tables.schema else { return Ok(Vec::new()) };
-        let rows = self.read(|| true, |connection| Ok(aside::list(&connection.sqlite, limit)?))?;
-        let named = |(table, key, reason): (u32, String, String)| {
-            Some(SetAside { table: schema.tables.get(table as usize)?.name.clone(), key, reason })
-        };
-        Ok(rows.into_iter().filter_map(named).collect())
+        self.read(|| true, |connection| Ok(aside::list(&connection.sqlite, schema, false, limit)?))
     }
 
     /// Whether the published rows of these tables are certainly still those of this [version](Self::version). It does not wait.

@@ -101,9 +101,15 @@ impl From<QueryFault> for Error {
     }
 }
 
-/// Why a schema is refused.
+/// Why a schema or a file is refused.
 #[derive(Debug)]
 pub(crate) struct Refusal(pub String);
+
+impl From<Refusal> for Error {
+    fn from(Refusal(reason): Refusal) -> Self {
+        Self::Invalid(reason)
+    }
+}
 
 impl From<rusqlite::Error> for Refusal {
     fn from(error: rusqlite::Error) -> Self {

@@ -11,7 +11,7 @@ use crate::{
     schema::Statements,
     sqlite::{self, StackLimit},
     statement,
-    stored::{cache, compile, evolution, planner::Planner, trial},
+    stored::{cache, compile, evolution, planner::Planner, transfer::Transfer, trial},
     tables::Tables,
 };
 
@@ -98,6 +98,14 @@ impl Layout {
             all.extend(table.search_table().map(|search| (search, indexed.map(name).collect())));
         }
         all
+    }
+
+    /// Begins an import or an export, with a new temporary file at `path`. Blocks.
+    ///
+    /// # Errors
+    /// If there is no `[database]`, or the file cannot be created.
+    pub fn transfer(&self, path: &Path) -> Result<Transfer, Error> {
+        Transfer::create(self.tables.schema.as_ref().ok_or_else(Error::no_database)?, path)
     }
 
     /// Checks that the database of `new` can replace this one while both run, and that it shows the same rows. That reads all rows if

@@ -61,9 +61,10 @@ pub use query::{Answer, Environment, MAX_BYTES, MAX_ROWS, Query, Value};
 pub use shared::{CATCH_UP_TIMEOUT, Rebuild, Status};
 pub use stored::{
     execute::Executed,
-    format::{PRESENCE, decode_cell, decode_key, encode_cell, encode_key},
+    format::{PRESENCE, decode_cell, decode_key, encode_cell, encode_key, literal},
     ids::{IdClock, IdSource, counter_field, find_slot, take_slot},
     loader::aside::SetAside,
     planner::{Control, Plan, Write},
+    transfer::{Fields, Transfer},
 };
 pub use view::View;

@@ -5,6 +5,7 @@
 
 mod check;
 mod claims;
+mod database;
 mod document;
 mod extended;
 mod files;
@@ -21,6 +22,7 @@ use parking_lot::Mutex;
 
 use check::Checker;
 pub use claims::{Ballot, vote};
+pub use database::is_id_field;
 pub use files::OpenFiles;
 pub use no_restore::{NO_RESTORE, remove_no_restore_maps};
 use parse::Target;

@@ -14,6 +14,7 @@ use numax_yjs::Upload;
 use serde_json::json;
 use tokio::runtime::Handle;
 
+use super::database::{is_id_field, may_replace};
 use super::document::{Document, Plan};
 use super::extended::FilePiece;
 use super::parse::{MAX_TEXT, NewValue, Target};
@@ -153,9 +154,18 @@ impl<'a> Writer<'a> {
     fn write_map(&mut self, key: &Key, fields: &BTreeMap<Bytes, Bytes>) -> Result<(), Problem> {
         self.for_each(
             |draft, range| draft.map_entries(key, range, PAGE),
-            |draft, (name, _)| if fields.contains_key(name) { Ok(()) } else { draft.map_remove(key, name) },
+            |draft, (name, _)| {
+                let stays = fields.contains_key(name) || is_id_field(key, name);
+                if stays { Ok(()) } else { draft.map_remove(key, name) }
+            },
         )?;
-        fields.iter().try_for_each(|(name, value)| self.step(|draft| draft.map_set(key, name, value.clone())))
+        fields.iter().try_for_each(|(name, value)| {
+            self.step(|draft| {
+                let stays =
+                    is_id_field(key, name) && !may_replace(name, draft.map_get(key, name)?.as_deref(), value);
+                if stays { Ok(()) } else { draft.map_set(key, name, value.clone()) }
+            })
+        })
     }
 
     fn write_set(&mut self, key: &Key, elements: &BTreeSet<Bytes>) -> Result<(), Problem> {

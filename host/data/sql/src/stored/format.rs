@@ -41,6 +41,17 @@ pub fn decode_cell(cell: &[u8]) -> Option<Value> {
     })
 }
 
+/// A value as SQL writes it.
+pub fn literal(value: &Value) -> String {
+    match value {
+        Value::Null => "NULL".to_owned(),
+        Value::Integer(number) => number.to_string(),
+        Value::Real(number) => format!("{number:?}"),
+        Value::Text(text) => format!("'{}'", text.replace('\'', "''")),
+        Value::Blob(bytes) => format!("x'{}'", hex::encode(bytes)),
+    }
+}
+
 /// The text that names a row. `None` if a value is NULL or infinite.
 pub fn encode_key(values: &[Value]) -> Option<String> {
     let part = |value: &Value| match value {

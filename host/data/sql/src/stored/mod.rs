@@ -6,6 +6,7 @@
 //! - The declaration: `compile` turns the text of a schema into a `schema`, `merge` checks what may merge, and `evolution` and
 //!   `trial` compare two versions. `tokens` splits SQL text.
 //! - From maps to tables: `format` decodes a row, and `loader` stores it in the tables of `cache`, or sets it aside.
+//! - For operators: `transfer` reads and writes ordinary SQLite files.
 //! - From statements to maps: `planner` says what a statement needs, `execute` runs it, `notes` lists the rows that it has changed, and
 //!   `ids` decides which ids it generates.
 
@@ -21,4 +22,5 @@ pub(crate) mod notes;
 pub(crate) mod planner;
 pub(crate) mod schema;
 mod tokens;
+pub(crate) mod transfer;
 pub(crate) mod trial;

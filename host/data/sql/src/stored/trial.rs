@@ -5,15 +5,15 @@
 use std::{path::Path, sync::Arc};
 
 use numax_replica::Reader;
-use rusqlite::{Connection, OpenFlags};
+use rusqlite::Connection;
 
 use super::{
-    cache, evolution,
+    evolution,
     format::encode_key,
     loader::{self, Loader, Mode},
     schema::{Schema, StoredTable},
 };
-use crate::{columns::Content, error::Fault, query::Value, schema::quote, source, sqlite};
+use crate::{columns::Content, error::Fault, query::Value, schema::quote, source};
 
 struct Version<'a> {
     schema: &'a Schema,
@@ -48,11 +48,7 @@ pub(crate) fn changed_row(
 
 impl<'a> Version<'a> {
     fn create(schema: &'a Arc<Schema>, path: &Path) -> rusqlite::Result<Self> {
-        let sqlite = sqlite::open(path, OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_CREATE)?;
-        loader::prepare(&sqlite)?;
-        sqlite.set_prepared_statement_cache_capacity(cache::statement_count(schema));
-        sqlite.execute_batch("PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; BEGIN")?;
-        cache::create(schema).iter().try_for_each(|statement| sqlite.execute_batch(statement))?;
+        let sqlite = loader::create_copy(schema, path)?;
         Ok(Self { schema, sqlite, loader: Loader::new(schema, Mode::Building) })
     }
 }

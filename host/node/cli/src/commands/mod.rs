@@ -26,6 +26,7 @@ pub(crate) mod retire;
 pub(crate) mod run;
 pub(crate) mod snapshot;
 pub(crate) mod sql;
+mod tables;
 pub(crate) mod telemetry;
 pub(crate) mod tools;
 pub(crate) mod top;

@@ -4,7 +4,10 @@ use rusqlite::{Connection, OptionalExtension, Result, params};
 
 use crate::{
     query::Value,
-    stored::{format, schema::Row},
+    stored::{
+        format,
+        schema::{Row, Schema},
+    },
 };
 
 /// A stored row that no statement sees, because it breaks a rule of the schema.
@@ -109,11 +112,20 @@ pub(crate) fn count(sqlite: &Connection) -> Result<u64> {
     count.query_row([], |row| row.get(0)).map(i64::unsigned_abs)
 }
 
-/// The table, key and reason of each of those.
-pub(crate) fn list(sqlite: &Connection, limit: u32) -> Result<Vec<(u32, String, String)>> {
-    let mut list =
-        sqlite.prepare(&format!("SELECT number, key, reason {NEEDS_ATTENTION} ORDER BY 1, id, 2 LIMIT ?"))?;
-    list.query_map([limit], |row| row.try_into())?.collect()
+/// The first of those rows, or of all that are set aside.
+pub(crate) fn list(
+    sqlite: &Connection,
+    schema: &Schema,
+    with_cascades: bool,
+    limit: u32,
+) -> Result<Vec<SetAside>> {
+    let rows = if with_cascades { "FROM _nx_aside" } else { NEEDS_ATTENTION };
+    let mut list = sqlite.prepare(&format!("SELECT number, key, reason {rows} ORDER BY 1, id, 2 LIMIT ?"))?;
+    let read = |row: &rusqlite::Row<'_>| {
+        let table = schema.tables.get(row.get::<_, u32>(0)? as usize).map(|table| table.name.clone());
+        Ok(SetAside { table: table.unwrap_or_default(), key: row.get(1)?, reason: row.get(2)? })
+    };
+    list.query_map([limit], read)?.collect()
 }
 
 /// A hash that is the same for all values that SQLite can take as equal, under any affinity and collation.

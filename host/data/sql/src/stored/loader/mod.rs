@@ -7,20 +7,23 @@ pub(crate) mod aside;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    path::Path,
     sync::Arc,
 };
 
 use bytes::Bytes;
-use rusqlite::{Connection, ErrorCode, OptionalExtension, Result, config::DbConfig, ffi, params_from_iter};
+use rusqlite::{
+    Connection, ErrorCode, OpenFlags, OptionalExtension, Result, config::DbConfig, ffi, params_from_iter,
+};
 
 use self::aside::Kind;
 use super::{
-    cache::{ReferenceStatements, TableStatements},
+    cache::{self, ReferenceStatements, TableStatements},
     format::{compare_keys, decode_key, encode_key},
     notes,
     schema::{Row, Schema},
 };
-use crate::{query::Value, statement};
+use crate::{query::Value, sqlite, statement};
 
 /// Which connection a loader writes to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -415,6 +418,16 @@ pub(crate) fn prepare(sqlite: &Connection) -> Result<()> {
     statement::allow_schema(sqlite)?;
     notes::register(sqlite)?;
     enforce_rules(sqlite, false)
+}
+
+/// Creates a temporary file with empty tables, in a transaction that is never committed.
+pub(super) fn create_copy(schema: &Schema, path: &Path) -> Result<Connection> {
+    let copy = sqlite::open(path, OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_CREATE)?;
+    prepare(&copy)?;
+    copy.set_prepared_statement_cache_capacity(cache::statement_count(schema));
+    copy.execute_batch("PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; BEGIN")?;
+    cache::create(schema).iter().try_for_each(|statement| copy.execute_batch(statement))?;
+    Ok(copy)
 }
 
 /// The pragma for foreign keys does nothing inside a transaction.

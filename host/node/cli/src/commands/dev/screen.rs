@@ -109,17 +109,27 @@ impl Screen {
 struct Log {
     screen: Arc<Screen>,
     denied: UnboundedSender<String>,
-    /// The statements whose scan has been reported. Every node and every new version of the module logs them again.
+    /// The statements that have been reported. Every node and every new version of the module logs them again.
     scans: Mutex<BTreeSet<String>>,
 }
 
 impl Log {
+    fn note_majority(&self, statement: &str, unlisted: &str) {
+        let statement = printable(&Vec::from_iter(statement.split_whitespace()).join(" "));
+        if self.scans.lock().insert(format!("majority {statement}")) {
+            let unlisted = printable(unlisted);
+            self.screen.say(&format!(
+                "  note: this needs a majority, because `merge` lacks {unlisted}\n    {statement}"
+            ));
+        }
+    }
+
     fn warn_of_scan(&self, statement: &str, rows: u64) {
         let statement = printable(&Vec::from_iter(statement.split_whitespace()).join(" "));
         if self.scans.lock().insert(statement.clone()) {
             self.screen.say(&format!(
                 "  {} a query scanned {} rows, and gets slower as its table grows\n    {statement}\n    \
-                 If it needs only some of them, add an index to `indexes` in policy.toml.\n    \
+                 If it needs only some of them, add an index to the schema, or to\n    `indexes` in policy.toml.\n    \
                  `numax sql --explain` shows the plan.",
                 self.screen.paint(33, "warning:"),
                 count(rows)
@@ -137,7 +147,9 @@ struct Line {
     policy_line: Option<String>,
     /// The number of rows that a query read in full scans.
     scanned_rows: Option<u64>,
-    /// The text of that query.
+    /// Why a statement that writes needs a majority.
+    unlisted: Option<String>,
+    /// The text of that query or statement.
     statement: String,
 }
 
@@ -152,6 +164,8 @@ impl Visit for Line {
     fn record_str(&mut self, field: &Field, value: &str) {
         if field.name() == "statement" {
             value.clone_into(&mut self.statement);
+        } else if field.name() == "unlisted" {
+            self.unlisted = Some(value.to_owned());
         }
         self.record_debug(field, &value);
     }
@@ -180,10 +194,13 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Log {
     fn on_event(&self, event: &Event<'_>, spans: Context<'_, S>) {
         let mut line = Line::default();
         event.record(&mut line);
-        let Line { message, beside, policy_line, scanned_rows, statement } = line;
+        let Line { message, beside, policy_line, scanned_rows, unlisted, statement } = line;
         let screen = &self.screen;
         if let Some(rows) = scanned_rows {
             return self.warn_of_scan(&statement, rows);
+        }
+        if let Some(unlisted) = unlisted {
+            return self.note_majority(&statement, &unlisted);
         }
         if let Some(line) = policy_line {
             // This fails only while the command is ending.

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
+use crate::commands::tables::TableName;
 use crate::settings::DataArgs;
 use crate::target::TargetArgs;
 
@@ -21,6 +22,14 @@ pub(crate) struct ScratchArgs {
     /// Directory for a temporary copy of a stopped datastore [default: the system's temporary directory]
     #[arg(long, value_name = "DIR")]
     pub scratch: Option<PathBuf>,
+}
+
+/// The schema for a SQLite file.
+#[derive(Debug, Args)]
+pub(crate) struct PolicyArgs {
+    /// For a SQLite file: the policy that declares the [database] [default: policy.toml]
+    #[arg(long, value_name = "FILE")]
+    pub policy: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
@@ -85,6 +94,9 @@ pub(crate) struct HistoryArgs {
     /// Key; write a backslash as \\ and any byte as \xNN
     #[arg(value_name = "KEY")]
     pub key: String,
+    /// Show a row of this table; KEY is its primary key: a number, a text or a JSON array
+    #[arg(long, value_name = "DATABASE.TABLE", conflicts_with = "family")]
+    pub table: Option<TableName>,
     /// Only this family: counters, pn-counters, registers, maps, sets, lists, docs, expiring, claims, blobs
     #[arg(long, value_name = "FAMILY")]
     pub family: Option<String>,
@@ -139,6 +151,11 @@ pub(crate) struct ExportKeysArgs {
     /// Write strings as JSON defines them, without the escapes \\ and \xNN
     #[arg(long)]
     pub plain_strings: bool,
+    /// Write a module's database to this new SQLite file, instead of printing keys
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["prefix", "family", "plain_strings"])]
+    pub sqlite: Option<PathBuf>,
+    #[command(flatten)]
+    pub policy: PolicyArgs,
     /// Read the state at this time from a running node: RFC 3339, a Unix time, or a form such as "10m ago"
     #[arg(long, value_name = "TIME")]
     pub at: Option<String>,
@@ -148,7 +165,7 @@ pub(crate) struct ExportKeysArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ImportArgs {
-    /// File of JSON lines, as written by `numax export`; - reads stdin
+    /// File of JSON lines, as written by `numax export`, or a SQLite file; - reads lines from stdin
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
     /// List what would be added, overwritten and refused, but write nothing
@@ -161,7 +178,9 @@ pub(crate) struct ImportArgs {
     #[arg(long, conflicts_with = "plain_strings")]
     pub escaped: bool,
     #[command(flatten)]
-    pub target: TargetArgs,
+    pub policy: PolicyArgs,
+    #[command(flatten)]
+    pub look: LookArgs,
 }
 
 #[derive(Debug, Args)]

@@ -7,10 +7,12 @@ use numax_admin::ClientError;
 use numax_api_types::format::escape_bidi;
 use numax_api_types::{ImportOptions, ImportWarning, Imported, LineOutcome, LinePreview};
 use numax_node::OfflineDatastore;
+use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use super::args::ImportArgs;
 use super::input::Input;
+use super::sqlite::{is_sqlite, to_lines};
 use crate::commands::print;
 use crate::exit::Failure;
 use crate::progress::Meter;
@@ -87,8 +89,13 @@ impl Destination {
 
 pub(crate) fn run(args: &ImportArgs) -> Result<(), Failure> {
     // Read first: the input may be an export of the same stopped datastore, which needs its lock.
-    let mut input = Input::open(&args.file)?;
-    let destination = Destination::open(&args.target)?;
+    let folder = is_sqlite(&args.file).then(TempDir::new).transpose();
+    let folder =
+        folder.map_err(|error| Failure::failed(format!("cannot create a temporary directory: {error}")))?;
+    let lines =
+        folder.as_ref().map(|folder| to_lines(&args.file, &args.policy, &args.look, folder)).transpose()?;
+    let mut input = Input::open(lines.as_ref().unwrap_or(&args.file))?;
+    let destination = Destination::open(&args.look.target)?;
     let check = ImportOptions {
         dry_run: true,
         escaped: args.escaped,

@@ -11,6 +11,8 @@ mod log;
 mod look;
 mod plain;
 mod replay;
+mod source;
+mod sqlite;
 mod write;
 
 pub(crate) use diff::run as diff;

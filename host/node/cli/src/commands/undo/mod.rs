@@ -11,6 +11,7 @@ use numax_api_types::format::{counted, printable};
 use numax_api_types::{UndoEvent, UndoRequest};
 use numax_history::parse_zoned_time;
 
+use crate::commands::tables::TableName;
 use crate::exit::{Failure, USAGE};
 use crate::progress::note;
 use crate::target::{TargetArgs, failure};
@@ -27,8 +28,11 @@ pub(crate) struct UndoArgs {
     #[arg(long, value_name = "TIME")]
     to: Option<String>,
     /// Only keys that start with this; it must not be empty (repeatable)
-    #[arg(long = "prefix", value_name = "PREFIX", required = true)]
+    #[arg(long = "prefix", value_name = "PREFIX", required_unless_present = "tables")]
     prefixes: Vec<String>,
+    /// Only the rows of this table (repeatable)
+    #[arg(long = "table", value_name = "DATABASE.TABLE")]
+    tables: Vec<TableName>,
     /// Write the changes, instead of previewing them
     #[arg(long)]
     yes: bool,
@@ -57,11 +61,12 @@ pub(crate) fn run(args: &UndoArgs) -> Result<(), Failure> {
     for time in args.to.iter().chain([&args.from]) {
         parse_zoned_time(time, 0).map_err(Failure::usage)?;
     }
+    let prefixes = args.all_prefixes();
     let request = UndoRequest {
         from: args.from.clone(),
         to: args.to.clone(),
-        prefix: args.prefixes.first().cloned(),
-        prefixes: args.prefixes.iter().skip(1).cloned().collect(),
+        prefix: prefixes.first().cloned(),
+        prefixes: prefixes.iter().skip(1).cloned().collect(),
         write: args.yes,
         ignore_unreachable: args.ignore_unreachable,
     };
@@ -72,7 +77,7 @@ pub(crate) fn run(args: &UndoArgs) -> Result<(), Failure> {
     let show = |event| match event {
         UndoEvent::Started { from, to } => {
             let verb = if args.yes { "undoing" } else { "preview of undoing" };
-            say(&format!("{verb} the changes under {} from {from} to {to}", args.prefixes.join(" and ")));
+            say(&format!("{verb} the changes under {} from {from} to {to}", prefixes.join(" and ")));
             facts.period = Some((from, to));
         }
         UndoEvent::Progress { activity } => {
@@ -133,6 +138,10 @@ fn say(line: &str) {
 }
 
 impl UndoArgs {
+    fn all_prefixes(&self) -> Vec<String> {
+        self.prefixes.iter().cloned().chain(self.tables.iter().map(TableName::prefix)).collect()
+    }
+
     /// The same command for another period. A time such as "10m ago" would mean another moment when it is run again.
     fn command(&self, from: &str, to: &str, yes: bool) -> String {
         let mut words = vec![format!("numax undo --from {from} --to {to}")];
@@ -140,7 +149,7 @@ impl UndoArgs {
         let flag = |prefix: &String| {
             format!("--prefix{}{}", if prefix.starts_with('-') { "=" } else { " " }, quoted(prefix))
         };
-        words.extend(self.prefixes.iter().map(flag));
+        words.extend(self.all_prefixes().iter().map(flag));
         words.extend(target_flags().iter().map(|word| quoted(word)));
         words.extend(self.ignore_unreachable.then(|| "--ignore-unreachable".to_owned()));
         words.extend(yes.then(|| "--yes".to_owned()));
@@ -155,8 +164,9 @@ fn target_flags() -> Vec<String> {
     let mut kept = Vec::new();
     while let Some(word) = words.next() {
         match word.split_once('=').map_or((word.as_str(), false), |(flag, _)| (flag, true)) {
-            ("--from" | "--to" | "--prefix", false) => _ = words.next(),
-            ("--from" | "--to" | "--prefix" | "--yes" | "--json" | "--ignore-unreachable", _) => {}
+            ("--from" | "--to" | "--prefix" | "--table", false) => _ = words.next(),
+            ("--from" | "--to" | "--prefix" | "--table" | "--yes" | "--json" | "--ignore-unreachable", _) => {
+            }
             _ => kept.push(word),
         }
     }

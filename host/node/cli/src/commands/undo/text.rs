@@ -3,7 +3,7 @@
 use numax_api_types::format::{clip, count, counted, printable};
 use numax_api_types::{UndoEntry, UndoOutcome, UndoSummary};
 
-use crate::commands::print;
+use crate::commands::{print, tables};
 
 /// The number of restored entries that are listed. Those that are left alone are all listed, because they may need attention.
 const LISTED: u64 = 20;
@@ -22,10 +22,11 @@ impl Output {
     }
 
     pub(super) fn entry(&mut self, entry: &UndoEntry) {
-        let value = |value: &Option<String>| {
-            value
-                .as_ref()
-                .map_or_else(|| "absent".to_owned(), |value| format!("\"{}\"", clip(value, VALUE_CHARS)))
+        let row = tables::row_name(&entry.key).filter(|_| entry.family == "maps");
+        let value = |value: &Option<String>| match value {
+            None => "absent".to_owned(),
+            Some(value) if row.is_some() => clip(&tables::cell(value), VALUE_CHARS),
+            Some(value) => format!("\"{}\"", clip(value, VALUE_CHARS)),
         };
         let current = value(&entry.current);
         let earlier = value(&entry.earlier);
@@ -41,8 +42,12 @@ impl Output {
             UndoOutcome::ChangedAgain => ("changed again", format!("stays {current}, was {earlier}")),
             UndoOutcome::NotRestored => ("not restored", entry.reason.clone().unwrap_or_default()),
         };
-        let part = entry.entry.as_ref().map(|part| format!(" [{part}]")).unwrap_or_default();
-        print(&printable(&format!("{label:<13}  {} {}{part}  {detail}", entry.family, entry.key)));
+        let name = match (row, &entry.entry) {
+            (Some(row), column) => format!("{row} {}", column.as_deref().unwrap_or_default()),
+            (None, Some(part)) => format!("{} {} [{part}]", entry.family, entry.key),
+            (None, None) => format!("{} {}", entry.family, entry.key),
+        };
+        print(&printable(&format!("{label:<13}  {}  {detail}", name.trim_end())));
     }
 
     pub(super) fn finish(&self, summary: &UndoSummary) {
