@@ -1,6 +1,6 @@
-// Two routes of examples/conduit on Node.js: the same Hono middleware, tables, queries and JSON, with better-sqlite3.
+// Two routes of examples/conduit on Node.js: the same Hono middleware, schema, queries and JSON, with better-sqlite3.
 //
-// `node conduit.js PORT ROWS` serves the article list, and takes comments. ROWS is a JSON file with the rows of each table.
+// `node conduit.js PORT SCHEMA ROWS` serves the article list, and takes comments. ROWS is a JSON file with the rows of each table.
 
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -8,7 +8,7 @@ import { Hono } from 'hono';
 import { cors } from 'hono/cors';
 import { verify } from 'hono/jwt';
 
-/** @typedef {{ run(...values: unknown[]): void, all(...values: unknown[]): unknown[], get(...values: unknown[]): unknown }} Statement */
+/** @typedef {{ run(...values: unknown[]): { lastInsertRowid: number }, all(...values: unknown[]): unknown[], get(...values: unknown[]): unknown }} Statement */
 /** @typedef {{ exec(sql: string): void, prepare(sql: string): Statement }} Connection */
 /** @typedef {{ username: string, bio: string | null, image: string | null, following: number, tags: string, favorited: number }} Row */
 
@@ -18,26 +18,12 @@ const Database = require('better-sqlite3');
 /** @type {{ serve(options: { fetch: unknown, hostname: string, port: number }): void }} */
 const adapter = require('@hono/node-server');
 
-const [port, rowsFile] = process.argv.slice(2);
+const [port, schemaFile, rowsFile] = process.argv.slice(2);
 const database = new Database('conduit.db');
 
-// The tables that a node derives from the app's policy, as far as these routes use them.
-database.exec(`
-  PRAGMA journal_mode = WAL;
-  PRAGMA synchronous = FULL;
-  CREATE TABLE users (id TEXT NOT NULL PRIMARY KEY, username TEXT, email TEXT, bio TEXT, image TEXT, passwordVersion TEXT);
-  CREATE TABLE articles (
-    id TEXT NOT NULL PRIMARY KEY, slug TEXT, title TEXT, description TEXT, body TEXT, tags TEXT, author TEXT, created TEXT, updated TEXT
-  );
-  CREATE INDEX articles_slug ON articles (slug);
-  CREATE INDEX articles_created ON articles (created);
-  CREATE INDEX articles_author ON articles (author, created);
-  CREATE TABLE follows (id TEXT NOT NULL, element TEXT NOT NULL, PRIMARY KEY (id, element)) WITHOUT ROWID;
-  CREATE TABLE favorites (id TEXT NOT NULL, element TEXT NOT NULL, PRIMARY KEY (id, element)) WITHOUT ROWID;
-  CREATE INDEX favorites_element ON favorites (element);
-  CREATE TABLE comments (id TEXT NOT NULL, field TEXT NOT NULL, author TEXT, body TEXT, created TEXT, request TEXT, PRIMARY KEY (id, field));
-  BEGIN;
-`);
+database.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA foreign_keys = ON');
+database.exec(readFileSync(schemaFile, 'utf8'));
+database.exec('BEGIN; PRAGMA defer_foreign_keys = ON');
 /** @type {Record<string, Record<string, string>[]>} */
 const tables = JSON.parse(readFileSync(rowsFile, 'utf8'));
 for (const [table, rows] of Object.entries(tables)) {
@@ -47,21 +33,20 @@ for (const [table, rows] of Object.entries(tables)) {
 }
 database.exec('COMMIT; ANALYZE');
 
+const PROFILE = `u.username, u.bio, u.image,
+  EXISTS (SELECT 1 FROM follows f WHERE f.follower = @viewer AND f.followed = u.id) AS following`;
 const page = database.prepare(`
-  SELECT a.slug, a.title, a.description, a.tags, a.created AS createdAt, a.updated AS updatedAt,
-    u.username, nullif(u.bio, '') AS bio, nullif(u.image, '') AS image,
-    EXISTS (SELECT 1 FROM follows f WHERE f.id = @viewer AND f.element = u.id) AS following,
-    EXISTS (SELECT 1 FROM favorites f WHERE f.id = a.id AND f.element = @viewer) AS favorited,
-    (SELECT count(*) FROM favorites f WHERE f.id = a.id) AS favoritesCount
-  FROM articles a JOIN users u ON u.id = a.author WHERE true ORDER BY a.created DESC LIMIT @limit OFFSET @offset`);
-const total = database.prepare('SELECT count(a.author) AS articlesCount FROM articles a WHERE true');
-const passwordVersionOf = database.prepare("SELECT coalesce(passwordVersion, '') AS version FROM users WHERE id = ?");
-const bySlug = database.prepare('SELECT id, slug, title, author FROM articles WHERE slug = ? AND author NOT NULL');
-const addComment = database.prepare('INSERT INTO comments VALUES (@article, @comment, @viewer, @body, @created, NULL)');
+  SELECT a.slug, a.title, a.description, a.created AS createdAt, a.updated AS updatedAt, ${PROFILE},
+    (SELECT json_group_array(t.tag) FROM tags t WHERE t.article = a.id) AS tags,
+    EXISTS (SELECT 1 FROM favorites f WHERE f.article = a.id AND f.fan = @viewer) AS favorited,
+    (SELECT count(*) FROM favorites f WHERE f.article = a.id) AS favoritesCount
+  FROM articles a JOIN users u ON u.id = a.author WHERE true ORDER BY a.created DESC, a.slug DESC LIMIT @limit OFFSET @offset`);
+const total = database.prepare('SELECT count(*) AS articlesCount FROM articles a WHERE true');
+const passwordVersionOf = database.prepare('SELECT password_version AS version FROM users WHERE id = ?');
+const bySlug = database.prepare('SELECT id, title, author FROM articles WHERE slug = ?');
+const addComment = database.prepare('INSERT INTO comments (article, author, created, body) VALUES (@article, @viewer, @created, @body)');
 const oneComment = database.prepare(`
-  SELECT CAST(c.field AS INTEGER) AS id, c.body, c.created, u.username, nullif(u.bio, '') AS bio, nullif(u.image, '') AS image,
-    EXISTS (SELECT 1 FROM follows f WHERE f.id = @viewer AND f.element = u.id) AS following
-  FROM comments c JOIN users u ON u.id = c.author WHERE c.id = @article AND c.field = @comment`);
+  SELECT c.id, c.body, c.created, ${PROFILE} FROM comments c JOIN users u ON u.id = c.author WHERE c.article = @article AND c.id = @comment`);
 
 /** @param {string[]} tags */
 const alphabetical = (tags) => tags.sort((a, b) => (a.toLowerCase() < b.toLowerCase() ? -1 : 1));
@@ -99,9 +84,10 @@ app.post('/articles/:slug/comments', async (c) => {
   const found = /** @type {{ id: string } | undefined} */ (bySlug.get(c.req.param('slug')));
   const { body } = (await c.req.json()).comment;
   if (!c.var.viewer || !found || typeof body !== 'string' || !body.trim() || body.length > 2000) return c.body(null, 422);
-  const names = { viewer: c.var.viewer, article: found.id, comment: String(crypto.getRandomValues(new BigUint64Array(1))[0] >> 12n) };
-  addComment.run({ ...names, body, created: new Date().toISOString() });
-  const { id, created, username, bio, image, following } = /** @type {Row & { id: number, created: string }} */ (oneComment.get(names));
+  const names = { viewer: c.var.viewer, article: found.id };
+  const comment = addComment.run({ ...names, body, created: new Date().toISOString() }).lastInsertRowid;
+  const row = oneComment.get({ ...names, comment });
+  const { id, created, username, bio, image, following } = /** @type {Row & { id: number, created: string }} */ (row);
   return c.json({ comment: { id, body, createdAt: created, updatedAt: created, author: { username, bio, image, following: following === 1 } } }, 201);
 });
 

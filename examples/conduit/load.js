@@ -1,4 +1,5 @@
-// A few users who compete for names and slugs, and repeat their comments. Run it with `numax chaos`, as README.md shows.
+// A few users who compete for names and slugs, repeat their comments, and delete an article while others write to it.
+// Run it with `numax chaos`, as README.md shows.
 
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
@@ -9,7 +10,7 @@ const PASSWORD = 'correct horse';
 /**
  * Sends a request until it has one of the expected statuses. A node that lags behind can respond with 401 or 404.
  * @param {string} request a method and a path
- * @param {object} body
+ * @param {object | undefined} body
  * @param {number[]} expected
  * @param {Record<string, string>} headers
  * @returns {Promise<any>}
@@ -22,7 +23,7 @@ async function send(request, body, expected, headers = {}) {
       const response = await fetch(`${process.env.NUMAX_URL}/api${path}`, init);
       const text = await response.text();
       assert.ok(expected.includes(response.status), `${request}: ${response.status} ${text}`);
-      return JSON.parse(text);
+      return text && JSON.parse(text);
     } catch (error) {
       if (Date.now() > deadline) throw error;
     }
@@ -33,6 +34,7 @@ async function send(request, body, expected, headers = {}) {
  * All visitors of a run want the same name, address and titles.
  * @param {string} run
  * @param {number} number
+ * @returns {Promise<Record<string, string>>} the visitor's headers
  */
 async function visit(run, number) {
   const user = { username: `${run}-${number}`, email: `${run}-${number}@example.com`, password: PASSWORD };
@@ -48,7 +50,23 @@ async function visit(run, number) {
     await comment();
     await comment();
   }
+  return headers;
+}
+
+/**
+ * Only the author may edit and delete the first article. The deletion races with the writes of the other visitors.
+ * @param {string} run
+ * @param {Record<string, string>} headers
+ */
+async function revisit(run, headers) {
+  await send(`POST /profiles/${run}/follow`, undefined, [200, 404], headers);
+  const path = `/articles/${run}-one`;
+  await send(`POST ${path}/favorite`, undefined, [200, 404], headers);
+  await send(`PUT ${path}`, { article: { body: 'edited', tagList: ['edited'] } }, [200, 403, 404], headers);
+  await send(`POST ${path}/comments`, { comment: { body: 'late' } }, [201, 404], headers);
+  await send(`DELETE ${path}`, undefined, [204, 403, 404], headers);
 }
 
 const run = `run${randomUUID().slice(0, 8)}`;
-await Promise.all([0, 1, 2].map((number) => visit(run, number)));
+const visitors = await Promise.all([0, 1, 2].map((number) => visit(run, number)));
+await Promise.all(visitors.map((headers) => revisit(run, headers)));

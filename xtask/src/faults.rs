@@ -21,7 +21,7 @@ enum Verdict {
     BreaksWithoutLocks,
 }
 
-/// Each folder has a project and its `load.js` or `load.mjs`.
+/// Each folder has a project and its `load.js`, `load.mjs` or `load.py`. See [`SQL_TEMPLATE`] for the names that are not folders.
 const APPS: &[(&str, Verdict)] = &[
     ("xtask/faults/check-then-write", Verdict::Breaks("oversold")),
     ("xtask/faults/lock-here", Verdict::Breaks("overdrawn")),
@@ -31,10 +31,19 @@ const APPS: &[(&str, Verdict)] = &[
     ("xtask/faults/correct", Verdict::Passes),
     ("examples/box_office", Verdict::Passes),
     ("examples/box_office", Verdict::BreaksWithoutLocks),
+    ("examples/conduit", Verdict::Passes),
     ("examples/login", Verdict::Passes),
     (BOOKINGS, Verdict::Passes),
     (BOOKINGS, Verdict::BreaksWithoutLocks),
+    ("templates/sql-ts", Verdict::Passes),
+    ("templates/sql-python", Verdict::Passes),
 ];
+
+/// With a language after it, this stands for a new project from the program's template `sql`.
+const SQL_TEMPLATE: &str = "templates/sql-";
+
+/// What examples/conduit needs to start.
+const CONDUIT_SECRET: &str = "--env=JWT_SECRET=only-for-tests";
 
 /// What examples/login needs to start.
 const LOGIN_SECRET: &str = "--env=BETTER_AUTH_SECRET=only-for-tests-0123456789abcdefghijklmnop";
@@ -93,7 +102,11 @@ pub fn run(options: &Options) -> Result<()> {
             app += "-without-locks";
         }
         let mut project = root.join(folder);
-        if !has_locks || *folder == BOOKINGS {
+        if let Some(language) = folder.strip_prefix(SQL_TEMPLATE) {
+            project = copies.path().join(&app);
+            let new = ["new", "--template", "sql", "--lang", language];
+            shell::output(shell::program(&numax).args(new).arg(&project))?;
+        } else if !has_locks || *folder == BOOKINGS {
             copy_project(&project, &copies.path().join(&app), has_locks)?;
             project = copies.path().join(&app);
         }
@@ -212,11 +225,20 @@ fn job(
     if project.ends_with("login") {
         chaos.arg(LOGIN_SECRET);
     }
+    if project.ends_with("conduit") {
+        chaos.arg(CONDUIT_SECRET);
+    }
     for (variable, value) in env {
         chaos.env(variable, value).args(["--env", variable]);
     }
-    let load = if project.join("load.mjs").exists() { "load.mjs" } else { "load.js" };
-    chaos.args(["--", "node", load]);
+    let load = if project.join("load.py").exists() {
+        ["python3", "load.py"]
+    } else if project.join("load.mjs").exists() {
+        ["node", "load.mjs"]
+    } else {
+        ["node", "load.js"]
+    };
+    chaos.arg("--").args(load);
     Job::new(name, chaos)
 }
 

@@ -1,34 +1,28 @@
 // Registration, login, settings, password resets and avatars.
 
-import { blob, expiring, id, info, map, passwords, sql, turn } from '@numax/sdk';
+import { blob, database, expiring, id, info, passwords, sql, turn } from '@numax/sdk';
 import { Hono } from 'hono';
 import { type App, issueToken, passwordVersionOf, signedIn } from './auth.ts';
 import { ApiError, readBody, text } from './input.ts';
-import { lockNames } from './names.ts';
 import { resetKey, resetMail } from './resets.ts';
+import { type Columns, update } from './rows.ts';
 
 const LOGIN_WINDOW = { window: 15 * 60_000 };
 const MAX_FAILED_LOGINS = 5;
 const IMAGE_TYPES = ['image/png', 'image/jpeg', 'image/gif', 'image/webp'];
 
-function readUser(user: string): { email: string; username: string; bio: string | null; image: string | null } {
-  const fields = map(`user:${user}`).getMany(['email', 'username', 'bio', 'image']);
-  const [email, username, bio, image] = fields.map((value) => value?.text());
-  if (!email || !username) throw new ApiError(401, 'token', 'names no user');
-  return { email, username, bio: bio || null, image: image || null };
-}
+type User = { email: string; username: string; bio: string | null; image: string | null };
+type Credentials = { id: string; password: string; version: string };
 
-/** `handle` is the user name in lower case, so that an index finds it in any spelling. */
-function writeUser(user: string, fields: Record<string, string>): void {
-  for (const [field, value] of Object.entries(fields)) map(`user:${user}`).set(field, value);
-  if (fields.username) map(`user:${user}`).set('handle', fields.username.toLowerCase());
-}
+const readUser = (user: string): User => sql<User>`SELECT email, username, bio, image FROM users WHERE id = ${user}`[0];
 
 async function session(user: string, passwordVersion: string): Promise<object> {
   return { user: { ...readUser(user), token: await issueToken(user, passwordVersion) } };
 }
 
-const userByEmail = (email: string): string | undefined => sql<{ id: string }>`SELECT id FROM users WHERE email = ${email}`[0]?.id;
+function userByEmail(email: string): Credentials | undefined {
+  return sql<Credentials>`SELECT id, password, password_version AS version FROM users WHERE email = ${email}`[0];
+}
 
 function emailAddress(value: unknown): string {
   const email = text(value, 'email').toLowerCase();
@@ -42,17 +36,16 @@ function hashPassword(value: unknown): string {
   return passwords.hash(password);
 }
 
-/** The fields that replace a password, and so end the user's older tokens. */
-const newPassword = (value: unknown) => ({ password: hashPassword(value), passwordVersion: id() });
+/** The columns that replace a password, and so end the user's older tokens. */
+const newPassword = (value: unknown) => ({ password: hashPassword(value), password_version: id() });
 
 export const accounts = new Hono<App>();
 
 accounts.post('/users', async (c) => {
   const input = await readBody(c, 'user');
-  const names = { username: text(input.username, 'username'), email: emailAddress(input.email) };
+  const [username, email] = [text(input.username, 'username'), emailAddress(input.email)];
   const [user, password] = [id(), hashPassword(input.password)];
-  lockNames(user, names);
-  writeUser(user, { ...names, password });
+  database.execute('INSERT INTO users (id, username, email, password) VALUES (?, ?, ?, ?)', user, username, email, password);
   return c.json(await session(user, ''), 201);
 });
 
@@ -65,10 +58,9 @@ accounts.post('/users/login', async (c) => {
   // Without the commit, an exception would roll the count back.
   turn.commit();
   const user = userByEmail(email);
-  const [hash, version] = user ? map(`user:${user}`).getMany(['password', 'passwordVersion']) : [];
-  if (!(user && hash && passwords.verify(password, hash.text()))) throw new ApiError(401, 'credentials', 'invalid');
+  if (!(user && passwords.verify(password, user.password))) throw new ApiError(401, 'credentials', 'invalid');
   attempts.remove();
-  return c.json(await session(user, version?.text() ?? ''));
+  return c.json(await session(user.id, user.version));
 });
 
 accounts.get('/user', async (c) => c.json(await session(signedIn(c), c.var.passwordVersion)));
@@ -76,20 +68,19 @@ accounts.get('/user', async (c) => c.json(await session(signedIn(c), c.var.passw
 accounts.put('/user', async (c) => {
   const user = signedIn(c);
   const [input, current] = [await readBody(c, 'user'), readUser(user)];
-  const [names, others]: Record<string, string>[] = [{}, {}];
-  if ('username' in input && input.username !== current.username) names.username = text(input.username, 'username');
-  if ('email' in input && input.email !== current.email) names.email = emailAddress(input.email);
-  if ('password' in input) Object.assign(others, newPassword(input.password));
-  for (const field of ['bio', 'image']) if (field in input) others[field] = input[field] ? text(input[field], field, 2000) : '';
-  lockNames(user, names, current);
-  writeUser(user, { ...names, ...others });
-  return c.json(await session(user, others.passwordVersion ?? c.var.passwordVersion));
+  const columns: Columns = {};
+  if ('username' in input && input.username !== current.username) columns.username = text(input.username, 'username');
+  if ('email' in input && input.email !== current.email) columns.email = emailAddress(input.email);
+  if ('password' in input) Object.assign(columns, newPassword(input.password));
+  for (const field of ['bio', 'image']) if (field in input) columns[field] = input[field] ? text(input[field], field, 2000) : null;
+  update('users', user, columns);
+  return c.json(await session(user, columns.password_version ?? c.var.passwordVersion));
 });
 
 accounts.post('/users/forgot-password', async (c) => {
   const email = emailAddress((await readBody(c, 'user')).email);
   const user = userByEmail(email);
-  if (user) resetMail.enqueue({ user, email, passwordVersion: passwordVersionOf(user) });
+  if (user) resetMail.enqueue({ user: user.id, email, passwordVersion: user.version });
   return c.body(null, 202);
 });
 
@@ -98,20 +89,21 @@ accounts.post('/users/reset-password', async (c) => {
   const key = await resetKey(text(input.token, 'token'));
   const [user, version = ''] = expiring(key).get()?.text().split(' ') ?? [];
   if (!user) throw new ApiError(422, 'token', 'is invalid or has expired');
-  const fields = newPassword(input.password);
-  // Hashing is slow, so it comes before the lock. Only the read after the lock sees every earlier reset, by this token or another.
+  const columns = newPassword(input.password);
+  // A password merges, so its update takes no lock. Only a read after this one sees every earlier reset, by this token or another.
+  // Hashing is slow, so it comes first.
   turn.lock(`password:${user}`);
   if (version !== passwordVersionOf(user)) throw new ApiError(422, 'token', 'is older than the password');
   expiring(key).remove();
-  writeUser(user, fields);
-  return c.json(await session(user, fields.passwordVersion));
+  update('users', user, columns);
+  return c.json(await session(user, columns.password_version));
 });
 
 accounts.put('/user/avatar', async (c) => {
   const [user, type] = [signedIn(c), c.req.header('content-type') ?? ''];
   if (!IMAGE_TYPES.includes(type) || !c.req.raw.body) throw new ApiError(422, 'avatar', `must be one of ${IMAGE_TYPES.join(', ')}`);
   await blob(`avatar:${user}`).put(c.req.raw.body, { type });
-  map(`user:${user}`).set('image', `/api/avatars/${user}`);
+  update('users', user, { image: `/api/avatars/${user}` });
   return c.json(await session(user, c.var.passwordVersion));
 });
 

@@ -1,31 +1,34 @@
 // Articles, their lists, favorites and tags.
 
-import { claims, id, json, map, set, sql, turn } from '@numax/sdk';
+import { database, id, sql, turn } from '@numax/sdk';
 import { type Context, Hono } from 'hono';
 import { type App, signedIn } from './auth.ts';
 import { ApiError, type Input, count, found, readBody, text } from './input.ts';
-import { isTaken, lockNames } from './names.ts';
 import { PROFILE, type ProfileRow, toProfile } from './profiles.ts';
+import { type Columns, update } from './rows.ts';
+
+/** A turn writes at most 10,000 values, and a row counts once for each column. These two keep a request below that. */
+const MAX_TAGS = 100;
+const ROWS_PER_TURN = 1000;
 
 /** The columns of an article in a list. The viewer is bound as `?1`. */
-const SUMMARY = `a.slug, a.title, a.description, a.tags, a.created AS createdAt, a.updated AS updatedAt, ${PROFILE},
-  EXISTS (SELECT 1 FROM favorites f WHERE f.id = a.id AND f.element = ?1) AS favorited,
-  (SELECT count(*) FROM favorites f WHERE f.id = a.id) AS favoritesCount`;
-
-/** If one node edits an article while another deletes it, the edited fields remain. They have no author, so the join omits them. */
+const SUMMARY = `a.slug, a.title, a.description, a.created AS createdAt, a.updated AS updatedAt, ${PROFILE},
+  (SELECT json_group_array(t.tag) FROM tags t WHERE t.article = a.id) AS tags,
+  EXISTS (SELECT 1 FROM favorites f WHERE f.article = a.id AND f.fan = ?1) AS favorited,
+  (SELECT count(*) FROM favorites f WHERE f.article = a.id) AS favoritesCount`;
 const ARTICLES = 'articles a JOIN users u ON u.id = a.author';
 
 /** The condition for each query parameter of a list. */
 const FILTERS = {
-  tag: 'a.id IN (SELECT id FROM articles_tags WHERE value = ?)',
+  tag: 'a.id IN (SELECT article FROM tags WHERE tag = ?)',
   author: 'a.author = (SELECT id FROM users WHERE username = ?)',
-  favorited: 'a.id IN (SELECT f.id FROM favorites f JOIN users fan ON fan.id = f.element WHERE fan.username = ?)',
+  favorited: 'a.id IN (SELECT f.article FROM favorites f JOIN users fan ON fan.id = f.fan WHERE fan.username = ?)',
   search: 'a.id IN (SELECT id FROM articles_search WHERE articles_search MATCH ?)',
 };
 
 type Filter = [condition: string, parameter: string];
 type ArticleRow = ProfileRow & { tags: string; favorited: number };
-type Article = { id: string; slug: string; title: string; author: string };
+type Article = { id: string; title: string; author: string };
 
 const alphabetical = (tags: string[]): string[] => tags.sort((a, b) => (a.toLowerCase() < b.toLowerCase() ? -1 : 1));
 
@@ -36,15 +39,13 @@ function toArticle({ username, bio, image, following, tags, favorited, ...rest }
 function list(c: Context<App>, filters: Filter[]): Response {
   const where = filters.map(([condition]) => condition).join(' AND ') || 'true';
   const parameters = filters.map(([, parameter]) => parameter);
-  const page = `SELECT ${SUMMARY} FROM ${ARTICLES} WHERE ${where} ORDER BY a.created DESC LIMIT ? OFFSET ?`;
+  const page = `SELECT ${SUMMARY} FROM ${ARTICLES} WHERE ${where} ORDER BY a.created DESC, a.slug DESC LIMIT ? OFFSET ?`;
   const rows = sql<ArticleRow>(page, c.var.viewer, ...parameters, Math.min(count(c, 'limit', 20), 100), count(c, 'offset', 0));
-  const [{ articlesCount }] = sql<{ articlesCount: number }>(`SELECT count(a.author) AS articlesCount FROM articles a WHERE ${where}`, ...parameters);
+  const [{ articlesCount }] = sql<{ articlesCount: number }>(`SELECT count(*) AS articlesCount FROM articles a WHERE ${where}`, ...parameters);
   return c.json({ articles: rows.map(toArticle), articlesCount });
 }
 
-/** Commits first, because a query cannot see the open turn. */
 function show(c: Context<App>, article: string): object {
-  turn.commit();
   const [row] = sql<ArticleRow>(`SELECT ${SUMMARY}, a.body FROM ${ARTICLES} WHERE a.id = ?2`, c.var.viewer, article);
   return { article: toArticle(found(row, 'article')) };
 }
@@ -52,7 +53,7 @@ function show(c: Context<App>, article: string): object {
 /** The article that the path names. */
 export function requestedArticle(c: Context<App>): Article {
   const slug = c.req.param('slug') ?? '';
-  return found(sql<Article>`SELECT id, slug, title, author FROM articles WHERE slug = ${slug} AND author NOT NULL`[0], 'article');
+  return found(sql<Article>`SELECT id, title, author FROM articles WHERE slug = ${slug}`[0], 'article');
 }
 
 function ownArticle(c: Context<App>): Article {
@@ -64,24 +65,37 @@ function ownArticle(c: Context<App>): Article {
 /** The title's words. If another article or a route has those, the random end of the article's id follows them. */
 function slugOf(article: string, title: string): string {
   const words = title.toLowerCase().replace(/[^\w\u00c0-\u1fff\u3040-\ud7ff]+/g, '-').replace(/^-|-$/g, '');
-  if (words && words !== 'feed' && !isTaken(article, 'slug', words)) return words;
+  // If another request takes the slug before this one writes, the node starts this one again.
+  const [other] = sql`SELECT 1 FROM articles WHERE slug = ${words} AND id <> ${article}`;
+  if (words && words !== 'feed' && !other) return words;
   return `${words || 'article'}-${article.slice(-10)}`;
 }
 
-/** Validates and writes a new article, or the fields that an update has. */
-function save(article: string, input: Input, current?: Article): void {
-  const fields: Record<string, string> = { updated: new Date().toISOString() };
+/** Validates a new article, or the fields that an update has. */
+function readArticle(input: Input, isNew: boolean): { columns: Columns; tags?: string[] } {
+  const columns: Columns = { updated: new Date().toISOString() };
   for (const [field, maxLength] of Object.entries({ title: 200, description: 1000, body: 200_000 })) {
-    if (!current || field in input) fields[field] = text(input[field], field, maxLength);
+    if (isNew || field in input) columns[field] = text(input[field], field, maxLength);
   }
-  const { tagList = current ? undefined : [] } = input;
-  if (tagList !== undefined && !Array.isArray(tagList)) throw new ApiError(422, 'tagList', 'must be an array');
-  const tags = tagList && json([...new Set(tagList.map((tag) => text(tag, 'tagList', 50)))]);
-  if (fields.title === current?.title) delete fields.title;
-  if (fields.title) lockNames(article, { slug: (fields.slug = slugOf(article, fields.title)) }, current);
-  if (!current) fields.created = fields.updated;
-  for (const [field, value] of Object.entries(fields)) map(`article:${article}`).set(field, value);
-  if (tags) map(`article:${article}`).set('tags', tags);
+  const { tagList } = input;
+  if (tagList === undefined) return { columns };
+  if (!Array.isArray(tagList)) throw new ApiError(422, 'tagList', 'must be an array');
+  if (tagList.length > MAX_TAGS) throw new ApiError(422, 'tagList', `must have at most ${MAX_TAGS} tags`);
+  return { columns, tags: tagList.map((tag) => text(tag, 'tagList', 50)) };
+}
+
+function addTags(article: string, tags: string[]): void {
+  for (const tag of tags) database.execute('INSERT INTO tags (article, tag) VALUES (?, ?) ON CONFLICT DO NOTHING', article, tag);
+}
+
+/** Deletes some of an article's rows, and returns whether there may be more. */
+function deletePart(table: string, key: string, article: string): boolean {
+  const part = `SELECT ${key} FROM ${table} WHERE article = ?1 LIMIT ${ROWS_PER_TURN}`;
+  // These tables merge. Without the lock, a node that is cut off would delete their rows, and then fail to delete the article.
+  database.execute('BEGIN IMMEDIATE');
+  const { changes } = database.execute(`DELETE FROM ${table} WHERE article = ?1 AND ${key} IN (${part})`, article);
+  database.execute('COMMIT');
+  return changes === ROWS_PER_TURN;
 }
 
 export const articles = new Hono<App>();
@@ -91,39 +105,53 @@ articles.get('/articles', (c) => list(c, Object.entries(FILTERS).flatMap(([name,
   return value ? [[condition, name === 'search' ? sql.searchTerms(value) : value]] : [];
 })));
 
-articles.get('/articles/feed', (c) => list(c, [['a.author IN (SELECT element FROM follows WHERE id = ?)', signedIn(c)]]));
+articles.get('/articles/feed', (c) => list(c, [['a.author IN (SELECT followed FROM follows WHERE follower = ?)', signedIn(c)]]));
 
 articles.get('/articles/:slug', (c) => c.json(show(c, requestedArticle(c).id)));
 
 articles.post('/articles', async (c) => {
   const [user, article] = [signedIn(c), id()];
-  save(article, await readBody(c, 'article'));
-  map(`article:${article}`).set('author', user);
+  const { columns, tags } = readArticle(await readBody(c, 'article'), true);
+  const { updated, title, description, body } = columns;
+  database.execute(
+    'INSERT INTO articles (id, author, slug, created, updated, title, description, body) VALUES (?, ?, ?, ?, ?, ?, ?, ?)',
+    article, user, slugOf(article, title ?? ''), updated, updated, title, description, body,
+  );
+  if (tags) addTags(article, tags);
   return c.json(show(c, article), 201);
 });
 
 articles.put('/articles/:slug', async (c) => {
   const article = ownArticle(c);
-  save(article.id, await readBody(c, 'article'), article);
+  const { columns, tags } = readArticle(await readBody(c, 'article'), false);
+  if (columns.title === article.title) delete columns.title;
+  if (columns.title) columns.slug = slugOf(article.id, columns.title);
+  update('articles', article.id, columns);
+  if (tags) {
+    database.execute('DELETE FROM tags WHERE article = ? AND tag NOT IN (SELECT value FROM json_each(?))', article.id, JSON.stringify(tags));
+    addTags(article.id, tags);
+  }
   return c.json(show(c, article.id));
 });
 
 articles.delete('/articles/:slug', (c) => {
-  const article = ownArticle(c);
-  // Earlier versions of this app claimed their slugs.
-  claims.release(`slug:${article.slug}`, article.id);
-  for (const value of [map(`article:${article.id}`), map(`comments:${article.id}`), set(`favorites:${article.id}`)]) value.sweep();
+  const article = ownArticle(c).id;
+  // The cascade must fit into one turn, so many comments and favorites go first, in parts.
+  for (const [table, key] of [['comments', 'id'], ['favorites', 'fan']] as const) {
+    while (deletePart(table, key, article)) turn.commit();
+  }
+  database.execute('DELETE FROM articles WHERE id = ?', article);
   return c.body(null, 204);
 });
 
 articles.on(['POST', 'DELETE'], '/articles/:slug/favorite', (c) => {
   const [user, article] = [signedIn(c), requestedArticle(c).id];
-  if (c.req.method === 'POST') set(`favorites:${article}`).add(user);
-  else set(`favorites:${article}`).remove(user);
+  if (c.req.method === 'POST') database.execute('INSERT INTO favorites (article, fan) VALUES (?, ?) ON CONFLICT DO NOTHING', article, user);
+  else database.execute('DELETE FROM favorites WHERE article = ? AND fan = ?', article, user);
   return c.json(show(c, article));
 });
 
 articles.get('/tags', (c) => {
-  const rows = sql<{ value: string }>`SELECT value FROM articles_tags GROUP BY value ORDER BY count(*) DESC, value LIMIT 100`;
-  return c.json({ tags: alphabetical(rows.map(({ value }) => value)) });
+  const rows = sql<{ tag: string }>`SELECT tag FROM tags GROUP BY tag ORDER BY count(*) DESC, tag LIMIT 100`;
+  return c.json({ tags: alphabetical(rows.map(({ tag }) => tag)) });
 });

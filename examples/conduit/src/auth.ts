@@ -1,6 +1,6 @@
 // Signs and checks JSON Web Tokens.
 
-import { env, map } from '@numax/sdk';
+import { env, sql } from '@numax/sdk';
 import type { Context, MiddlewareHandler } from 'hono';
 import { sign, verify } from 'hono/jwt';
 import { ApiError } from './input.ts';
@@ -16,7 +16,9 @@ export function secret(): string {
 }
 
 /** Each change of the password sets a new random version, which ends the tokens of other versions. The first version is empty. */
-export const passwordVersionOf = (user: string): string => map(`user:${user}`).get('passwordVersion')?.text() ?? '';
+export function passwordVersionOf(user: string): string | undefined {
+  return sql<{ version: string }>`SELECT password_version AS version FROM users WHERE id = ${user}`[0]?.version;
+}
 
 /** Pass the version that the request has proved. The stored one may have changed since. */
 export function issueToken(user: string, passwordVersion: string): Promise<string> {
@@ -29,13 +31,15 @@ export const authenticate: MiddlewareHandler<App> = async (c, next) => {
   const payload = token ? await verify(token, key, 'HS256').catch(() => undefined) : { sub: '' };
   if (typeof payload?.sub !== 'string') throw new ApiError(401, 'token', 'is invalid');
   const passwordVersion = String(payload.passwordVersion ?? '');
-  if (payload.sub && passwordVersion !== passwordVersionOf(payload.sub)) throw new ApiError(401, 'token', 'is for another password');
-  c.set('viewer', payload.sub);
+  const stored = payload.sub ? passwordVersionOf(payload.sub) : undefined;
+  if (passwordVersion !== (stored ?? '')) throw new ApiError(401, 'token', 'is for another password');
+  // A node that does not have a new user yet still serves the public routes.
+  c.set('viewer', stored === undefined ? '' : payload.sub);
   c.set('passwordVersion', passwordVersion);
   await next();
 };
 
 export function signedIn(c: Context<App>): string {
-  if (!c.var.viewer) throw new ApiError(401, 'token', 'is missing');
+  if (!c.var.viewer) throw new ApiError(401, 'token', c.req.header('authorization') ? 'names no user' : 'is missing');
   return c.var.viewer;
 }

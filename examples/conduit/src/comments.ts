@@ -1,6 +1,6 @@
 // Comments, also as a live query.
 
-import { follow, json, map, sql, turn } from '@numax/sdk';
+import { database, follow, sql, turn } from '@numax/sdk';
 import { Hono } from 'hono';
 import { requestedArticle } from './articles.ts';
 import { type App, signedIn } from './auth.ts';
@@ -8,9 +8,8 @@ import { ApiError, found, readBody, text } from './input.ts';
 import { PROFILE, type ProfileRow, toProfile } from './profiles.ts';
 
 /** Binds the viewer as `?1` and the article as `?2`. */
-const COMMENTS = `SELECT CAST(c.field AS INTEGER) AS id, c.body, c.created, ${PROFILE}
-  FROM comments c JOIN users u ON u.id = c.author WHERE c.id = ?2`;
-const LATEST = `${COMMENTS} ORDER BY c.created DESC LIMIT 200`;
+const COMMENTS = `SELECT c.id, c.body, c.created, ${PROFILE} FROM comments c JOIN users u ON u.id = c.author WHERE c.article = ?2`;
+const LATEST = `${COMMENTS} ORDER BY c.created DESC, c.id DESC LIMIT 200`;
 
 type CommentRow = ProfileRow & { id: number; body: string; created: string };
 
@@ -37,18 +36,18 @@ comments.post('/', async (c) => {
     if (found(first, 'comment').body !== body) throw new ApiError(422, 'Idempotency-Key', 'belongs to another comment');
     return c.json({ comment: toComment(first) }, 201);
   }
-  // The API wants a number as the id. This one has 52 random bits.
-  const comment = String(crypto.getRandomValues(new BigUint64Array(1))[0] >> 12n);
-  map(`comments:${article}`).set(comment, json({ author, body, created: new Date().toISOString(), request: request || undefined }));
-  turn.commit();
-  const [row] = sql<CommentRow>(`${COMMENTS} AND c.field = ?3`, author, article, comment);
+  const { lastId } = database.execute(
+    'INSERT INTO comments (article, author, created, request, body) VALUES (?, ?, ?, ?, ?)',
+    article, author, new Date().toISOString(), request || null, body,
+  );
+  const [row] = sql<CommentRow>(`${COMMENTS} AND c.id = ?3`, author, article, lastId ?? null);
   return c.json({ comment: toComment(found(row, 'comment')) }, 201);
 });
 
 comments.delete('/:comment', (c) => {
-  const [user, all] = [signedIn(c), map(`comments:${requestedArticle(c).id}`)];
-  const { author } = found(all.get(c.req.param('comment')), 'comment').json<{ author: string }>();
-  if (author !== user) throw new ApiError(403, 'comment', 'forbidden');
-  all.remove(c.req.param('comment'));
+  const [user, article, comment] = [signedIn(c), requestedArticle(c).id, c.req.param('comment')];
+  const [row] = sql<{ author: string }>`SELECT author FROM comments WHERE id = ${comment} AND article = ${article}`;
+  if (found(row, 'comment').author !== user) throw new ApiError(403, 'comment', 'forbidden');
+  database.execute('DELETE FROM comments WHERE id = ?', comment);
   return c.body(null, 204);
 });

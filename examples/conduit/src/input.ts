@@ -1,5 +1,6 @@
 // Reads and validates requests.
 
+import { SqliteError } from '@numax/sdk';
 import type { Context } from 'hono';
 
 /** Becomes a response with the body `{"errors": {FIELD: [MESSAGE]}}`, and rolls the turn back. */
@@ -7,6 +8,16 @@ export class ApiError extends Error {
   constructor(readonly status: number, readonly field: string, message: string) {
     super(message);
   }
+}
+
+/** Turns a violated constraint of schema.sql into the API's error. */
+export function explain(error: Error): Error {
+  if (!(error instanceof SqliteError)) return error;
+  const field = /username|email|slug/.exec(error.message)?.[0];
+  if (error.code === 'SQLITE_CONSTRAINT_UNIQUE' && field) return new ApiError(409, field, 'has already been taken');
+  // Only articles are ever deleted. This one was deleted after the request had found it.
+  if (error.code === 'SQLITE_CONSTRAINT_FOREIGNKEY') return new ApiError(404, 'article', 'not found');
+  return error;
 }
 
 export type Input = Record<string, unknown>;
@@ -22,7 +33,8 @@ export async function readBody(c: Context, name: string): Promise<Input> {
 export function text(value: unknown, field: string, maxLength = 200): string {
   if (typeof value !== 'string' || !value.trim()) throw new ApiError(422, field, "can't be blank");
   if (value.length > maxLength) throw new ApiError(422, field, `must have at most ${maxLength} characters`);
-  return value;
+  // A page that shortens its input can cut an emoji in half, and the database takes only Unicode.
+  return value.replace(/[\ud800-\udfff]/gu, '\ufffd');
 }
 
 /** A query parameter that counts rows. */

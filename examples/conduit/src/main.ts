@@ -7,14 +7,15 @@ import { accounts } from './accounts.ts';
 import { articles } from './articles.ts';
 import { type App, authenticate } from './auth.ts';
 import { comments } from './comments.ts';
-import { ApiError } from './input.ts';
+import { ApiError, explain } from './input.ts';
 import { profiles } from './profiles.ts';
 
 const app = new Hono<App>().basePath('/api').use(cors(), authenticate);
 for (const routes of [accounts, profiles, articles, comments]) app.route('/', routes);
 
-app.onError((error, c) => {
+app.onError((thrown, c) => {
   turn.rollback();
+  const error = explain(thrown);
   if (error instanceof ApiError) return Response.json({ errors: { [error.field]: [error.message] } }, { status: error.status });
   console.error(error);
   if (error instanceof NumaxError) return Response.json({ errors: { server: [error.publicMessage] } }, { status: error.status });

@@ -1,13 +1,13 @@
 // Public profiles, and who follows whom.
 
-import { set, sql } from '@numax/sdk';
+import { database, sql } from '@numax/sdk';
 import { type Context, Hono } from 'hono';
 import { type App, signedIn } from './auth.ts';
 import { found } from './input.ts';
 
 /** The columns of a profile, for a query that joins `users u` and binds the viewer as `?1`. */
-export const PROFILE = `u.username, nullif(u.bio, '') AS bio, nullif(u.image, '') AS image,
-  EXISTS (SELECT 1 FROM follows f WHERE f.id = ?1 AND f.element = u.id) AS following`;
+export const PROFILE = `u.username, u.bio, u.image,
+  EXISTS (SELECT 1 FROM follows f WHERE f.follower = ?1 AND f.followed = u.id) AS following`;
 
 export type ProfileRow = { username: string; bio: string | null; image: string | null; following: number };
 
@@ -23,8 +23,8 @@ export const profiles = new Hono<App>();
 profiles.get('/profiles/:username', (c) => c.json({ profile: toProfile(requested(c)) }));
 
 profiles.on(['POST', 'DELETE'], '/profiles/:username/follow', (c) => {
-  const [follows, user, following] = [set(`follows:${signedIn(c)}`), requested(c), c.req.method === 'POST'];
-  if (following) follows.add(user.id);
-  else follows.remove(user.id);
+  const [viewer, user, following] = [signedIn(c), requested(c), c.req.method === 'POST'];
+  if (following) database.execute('INSERT INTO follows (follower, followed) VALUES (?, ?) ON CONFLICT DO NOTHING', viewer, user.id);
+  else database.execute('DELETE FROM follows WHERE follower = ? AND followed = ?', viewer, user.id);
   return c.json({ profile: toProfile({ ...user, following: Number(following) }) });
 });

@@ -1,7 +1,7 @@
 // Sends reset tokens by a job, which is retried while the mail service is down.
 
-import { env, expiring, map, queue } from '@numax/sdk';
-import { passwordVersionOf, secret } from './auth.ts';
+import { env, expiring, queue, sql } from '@numax/sdk';
+import { secret } from './auth.ts';
 
 const RESET_TTL = 15 * 60_000;
 
@@ -24,7 +24,8 @@ type Reset = { user: string; email: string; passwordVersion: string };
 
 /** The handler makes the token, because every node would store a token in the payload. */
 export const resetMail = queue<Reset>('reset-mail', async ({ user, email: to, passwordVersion }, job) => {
-  if (to !== map(`user:${user}`).get('email')?.text() || passwordVersion !== passwordVersionOf(user)) return;
+  const [current] = sql`SELECT 1 FROM users WHERE id = ${user} AND email = ${to} AND password_version = ${passwordVersion}`;
+  if (!current) return;
   const token = await tokenOf(job.id);
   expiring(await resetKey(token)).set(`${user} ${passwordVersion}`, { ttl: RESET_TTL });
   // This is for development. A real app never logs a token.

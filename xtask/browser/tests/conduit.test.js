@@ -9,7 +9,6 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import { Cluster, copyExample, numax, withLogs } from './nodes.js';
 import { openPages } from './pages.js';
@@ -107,6 +106,8 @@ test('accounts have unique names, a login limit and an avatar', withLogs(async (
   assert.deepEqual(await register(1, 'Ada', 'other@example.com'), { status: 409, errors: { username: ['has already been taken'] } });
   assert.deepEqual(await register(1, 'grace', 'ADA@example.com'), { status: 409, errors: { email: ['has already been taken'] } });
   assert.equal((await register(1, 'grace')).status, 201, 'the refused registration left its name free');
+  assert.deepEqual((await register(1, 'ada')).errors, { username: ['has already been taken'] });
+  assert.deepEqual([(await register(1, 'Émile', 'e1@example.com')).status, (await register(1, 'émile', 'e2@example.com')).status], [201, 409]);
   assert.equal((await register(1, ' ')).status, 422);
   assert.equal((await api(1, 'GET /user', { token: 'forged' })).status, 401);
 
@@ -133,19 +134,18 @@ test('accounts have unique names, a login limit and an avatar', withLogs(async (
   assert.deepEqual(Buffer.from(await part.arrayBuffer()), image.subarray(1_000_000, 1_000_010));
 }));
 
-test('names that an earlier version has claimed stay taken until their owner gives them up', withLogs(async () => {
-  // The version of Conduit that claimed its names wrote this data.
-  await numax('import', fileURLToPath(new URL('conduit-with-claims.jsonl', import.meta.url)), '--data', 'a');
-  await onAll(async (node) => assert.equal((await api(node, 'GET /articles/old-news')).status, 200));
-  const token = await signUp('newcomer');
+test('a name stays taken until its owner gives it up', withLogs(async () => {
+  const [veteran, token] = [await signUp('Veteran'), await signUp('newcomer')];
+  for (const title of ['Old news', 'Older news']) await publish(veteran, title);
   const article = async (title) => (await api(2, 'POST /articles', { token, article: { title, description: 'd', body: 'b' } })).article.slug;
   const attempts = async () => [
     (await register(2, 'VETERAN', 'unused@example.com')).status, (await register(2, 'unused', 'veteran@example.com')).status,
     (await article('Old news')) === 'old-news', (await article('Older news')) === 'older-news',
   ];
   assert.deepEqual(await attempts(), [409, 409, false, false]);
+  assert.equal((await api(2, 'PUT /user', { token, user: { username: 'veteran', bio: 'Lost' } })).status, 409);
+  assert.equal((await api(2, 'GET /user', { token })).user.bio, null);
 
-  const veteran = (await api(2, 'POST /users/login', { user: { email: 'veteran@example.com', password } })).user.token;
   assert.equal((await api(2, 'PUT /user', { token: veteran, user: { username: 'veteran' } })).status, 200);
   assert.deepEqual(await attempts(), [409, 409, false, false], 'another spelling keeps the name');
   await api(2, 'PUT /user', { token: veteran, user: { username: 'retired', email: 'retired@example.com' } });
@@ -170,20 +170,50 @@ test('lists, search and counts follow the articles, also after a partition', wit
   assert.deepEqual(await slugs(1, '?search=black%20%22tea'), [1, 'black-tea']);
   assert.deepEqual(await slugs(1, '?search=tea%00%20bla'), [1, 'black-tea']);
 
+  const comment = (node, slug) => api(node, `POST /articles/${slug}/comments`, { token: reader, comment: { body: 'Fine' } });
+  // A node needs a majority once, to reserve the ids of its comments.
+  for (const node of NODES) assert.equal((await comment(node, 'black-tea')).status, 201);
   await cluster.partitioned(async () => {
-    assert.equal((await api(0, 'PUT /articles/green-tea', { token: writer, article: { tagList: ['first'] } })).status, 200);
+    const edit = (node, word) => api(node, 'PUT /articles/green-tea', { token: writer, article: { title: 'Green tea', body: word, tagList: [word] } });
+    assert.equal((await edit(0, 'first')).status, 200);
     await sleep(5);
-    assert.equal((await api(1, 'PUT /articles/green-tea', { token: writer, article: { tagList: ['second'] } })).status, 200);
-    assert.equal((await api(0, 'DELETE /articles/black-tea', { token: writer })).status, 204);
-    assert.equal((await api(1, 'PUT /articles/black-tea', { token: writer, article: { body: 'edited' } })).status, 200);
-    assert.equal((await register(2, 'alone')).status, 503, 'a lock needs a majority');
+    assert.equal((await edit(1, 'second')).status, 200);
+    for (const node of NODES) assert.equal((await comment(node, 'green-tea')).status, 201);
+    assert.equal((await api(2, 'POST /articles/green-tea/favorite', { token: writer })).status, 200);
+    assert.equal((await api(2, 'POST /profiles/reader/follow', { token: writer })).status, 200);
+    assert.equal((await api(2, 'PUT /user', { token: writer, user: { username: 'writer', bio: 'Offline', password } })).status, 200);
+    assert.equal((await register(2, 'alone')).status, 503, 'a unique name needs a majority');
+    assert.equal((await api(0, 'DELETE /articles/black-tea', { token: writer })).status, 503, 'so does freeing a slug');
   });
   await onAll(async (node) => {
-    assert.deepEqual([await slugs(node, '?tag=first'), await slugs(node, '?tag=second')], [[0], [1, 'green-tea']]);
-    assert.deepEqual(await slugs(node, '?author=writer'), [1, 'green-tea']);
-    assert.deepEqual((await api(node, 'GET /tags')).tags, ['second']);
+    const { article: merged } = await api(node, 'GET /articles/green-tea');
+    assert.deepEqual([merged.body, merged.tagList, merged.favoritesCount, merged.author.bio], ['second', ['first', 'second'], 2, 'Offline']);
+    assert.deepEqual([await slugs(node, '?tag=green'), await slugs(node, '?tag=second')], [[0], [1, 'green-tea']]);
+    assert.deepEqual(await slugs(node, '?author=writer'), [2, 'black-tea', 'green-tea']);
+    assert.deepEqual((await api(node, 'GET /tags')).tags, ['first', 'second', 'tea']);
+    for (const slug of ['green-tea', 'black-tea']) assert.equal((await api(node, `GET /articles/${slug}/comments`)).comments.length, 3);
   });
   await eventually(async () => assert.equal((await register(2, 'alone')).status, 201));
+}));
+
+test('deleting an article deletes more comments than one turn can', withLogs(async () => {
+  const token = await signUp('popular');
+  const tagList = Array.from({ length: 101 }, (_, number) => `tag${number}`);
+  const { slug } = await publish(token, 'Much discussed', tagList.slice(1));
+  assert.equal((await api(0, `PUT /articles/${slug}`, { token, article: { tagList } })).status, 422);
+  assert.equal((await api(0, `POST /articles/${slug}/favorite`, { token })).status, 200);
+  // A comment has six columns. After the first part, 999 of them share a turn with the tags.
+  let left = 1999;
+  await Promise.all(Array.from({ length: 8 }, async () => {
+    while (left-- > 0) assert.equal((await api(0, `POST /articles/${slug}/comments`, { token, comment: { body: 'x'.repeat(2000) } })).status, 201);
+  }));
+  const [[article]] = JSON.parse(await numax('sql', 'conduit', '--data', 'a', '--json', `SELECT id FROM articles WHERE slug = '${slug}'`)).rows;
+  assert.equal((await api(0, `DELETE /articles/${slug}`, { token })).status, 204);
+  const children = ['comments', 'favorites', 'tags'].map((table) => `SELECT 1 FROM ${table} WHERE article = '${article}'`).join(' UNION ');
+  await onAll(async (node) => {
+    assert.equal((await api(node, `GET /articles/${slug}`)).status, 404);
+    assert.deepEqual(JSON.parse(await numax('sql', 'conduit', '--data', 'abc'[node], '--json', children)).rows, []);
+  });
 }));
 
 test('articles with one title get different slugs', withLogs(async () => {
@@ -192,7 +222,8 @@ test('articles with one title get different slugs', withLogs(async () => {
   const responses = await Promise.all(NODES.map((node) => api(node, 'POST /articles', { token, article })));
   const all = responses.map((response) => response.article.slug).sort();
   assert.deepEqual([all[0], new Set(all).size], ['weekly-notes', 3]);
-  const { slug } = await publish(token, 'Feed');
+  const { slug, tagList } = await publish(token, 'Feed', ['half an emoji \ud83d']);
+  assert.deepEqual(tagList, ['half an emoji \ufffd']);
   assert.match((await api(0, `PUT /articles/${slug}`, { token, article })).article.slug, /^weekly-notes-\w{10}$/);
 }));
 

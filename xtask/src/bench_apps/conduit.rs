@@ -72,7 +72,7 @@ fn user_of(token: &str) -> Result<Value> {
     Ok(serde_json::from_slice::<Value>(&claims)?["sub"].take())
 }
 
-/// Adds users, articles and favorites through the app's API. Returns the same data as rows for the reference, and a user's token.
+/// Adds users, articles, tags and favorites through the app's API. Returns the same data as rows for the reference, and a user's token.
 fn fill(app: &App) -> Result<(Value, String)> {
     let agent = ureq::Agent::new_with_defaults();
     let post = |path: &str, token: Option<&str>, body: Value| -> Result<Value> {
@@ -87,6 +87,7 @@ fn fill(app: &App) -> Result<(Value, String)> {
     let mut tokens = vec![];
     let mut users = vec![];
     let mut articles = vec![];
+    let mut tags = vec![];
     let mut favorites = vec![];
     for name in (0..USERS).map(username) {
         let email = format!("{name}@example.com");
@@ -94,7 +95,7 @@ fn fill(app: &App) -> Result<(Value, String)> {
         let session = post("/api/users", None, user)?;
         let token = session["user"]["token"].as_str().context("the response has no token")?;
         tokens.push(token.to_owned());
-        users.push(json!({ "id": user_of(token)?, "username": name, "email": email }));
+        users.push(json!({ "id": user_of(token)?, "username": name, "email": email, "password": "" }));
     }
     let token = |number: usize| Some(tokens[number % USERS].as_str());
     let user = |number: usize| &users[number % USERS]["id"];
@@ -102,20 +103,24 @@ fn fill(app: &App) -> Result<(Value, String)> {
         let title = format!("Notes on tea, part {number}");
         let body = "Pour the water slowly. ".repeat(80);
         let description = "How to choose, store and brew it";
-        let tags = json!(["tea", format!("topic{}", number % 7)]);
-        let article = json!({ "title": title, "description": description, "body": body, "tagList": tags });
+        let names = ["tea".to_owned(), format!("topic{}", number % 7)];
+        let article = json!({ "title": title, "description": description, "body": body, "tagList": names });
         let saved = &post(LIST, token(number), json!({ "article": article }))?["article"];
         let slug = saved["slug"].as_str().context("the response has no slug")?;
         articles.push(json!({
-            "id": slug, "slug": slug, "title": title, "description": description, "body": body, "tags": tags.to_string(),
+            "id": slug, "slug": slug, "title": title, "description": description, "body": body,
             "author": user(number), "created": saved["createdAt"], "updated": saved["updatedAt"],
         }));
+        for name in &names {
+            tags.push(json!({ "article": slug, "tag": name }));
+        }
         for fan in 0..number % 4 {
             post(&format!("{LIST}/{slug}/favorite"), token(fan), json!({}))?;
-            favorites.push(json!({ "id": slug, "element": user(fan) }));
+            favorites.push(json!({ "article": slug, "fan": user(fan) }));
         }
     }
-    Ok((json!({ "users": users, "articles": articles, "favorites": favorites }), tokens.swap_remove(0)))
+    let rows = json!({ "users": users, "articles": articles, "tags": tags, "favorites": favorites });
+    Ok((rows, tokens.swap_remove(0)))
 }
 
 fn reference(rows: &Value) -> Result<App> {
@@ -135,6 +140,7 @@ fn reference(rows: &Value) -> Result<App> {
         let mut node = Command::new("node");
         node.arg(folder.join("conduit.js"))
             .arg(address.port().to_string())
+            .arg(shell::root().join("examples/conduit/schema.sql"))
             .arg("rows.json")
             .env("JWT_SECRET", SECRET);
         Ok(node)
