@@ -86,6 +86,7 @@ fn describe(sqlite: &Connection, declaration: &Database) -> Result<Schema, Refus
         declaration: declaration.clone(),
         definitions: Vec::new(),
         tables: Vec::new(),
+        views: Vec::new(),
         references: Vec::new(),
     };
     for (kind, name, definition) in objects {
@@ -100,6 +101,7 @@ fn describe(sqlite: &Connection, declaration: &Database) -> Result<Schema, Refus
             sqlite
                 .prepare(&query)
                 .map_err(|error| Refusal(format!("the view {name}: {}", Refusal::from(error).0)))?;
+            schema.views.push(name);
         }
         schema.definitions.push(definition);
     }

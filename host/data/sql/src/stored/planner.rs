@@ -206,7 +206,7 @@ impl Planner {
                 return Err(QueryFault::invalid("this kind of statement is not supported"));
             }
             _ if is_read_only => return self.query(&actions),
-            _ => return self.write(sqlite, sql, &tokens, &actions).map(Plan::Write),
+            _ => return self.write(sqlite, sql, &tokens, actions).map(Plan::Write),
         };
         Ok(Plan::Control(control))
     }
@@ -244,7 +244,7 @@ impl Planner {
         sqlite: &Connection,
         sql: &str,
         tokens: &[Token<'_>],
-        actions: &Actions,
+        mut actions: Actions,
     ) -> Result<Write, QueryFault> {
         if let Some((table, _)) = actions.reads.iter().find(|(table, _)| is_internal(table)) {
             return Err(QueryFault::invalid(format!("a statement that writes cannot read {table}")));
@@ -257,7 +257,7 @@ impl Planner {
             };
             self.schema.table(name).ok_or_else(refusal)
         };
-        let mut write = Write::default();
+        let mut write = Write { unlisted: actions.take_views(&self.schema.views), ..Write::default() };
         for (name, is_in_trigger) in &actions.inserts {
             let index = stored(name)?;
             let table = &self.schema.tables[index];
@@ -299,6 +299,13 @@ impl Planner {
 }
 
 impl Actions {
+    /// Removes the writes to views, and returns those views. Their triggers write the tables.
+    fn take_views(&mut self, views: &[String]) -> Vec<String> {
+        let inserts = self.inserts.extract_if(.., |(name, _)| views.contains(name)).map(|(name, _)| name);
+        let updates = self.updates.extract_if(.., |(name, _)| views.contains(name)).map(|(name, _)| name);
+        inserts.chain(updates).chain(self.deletes.extract_if(.., |name| views.contains(name))).collect()
+    }
+
     fn add(&mut self, context: &AuthContext<'_>) -> Authorization {
         let pair = |table: &str, column: &str| (table.to_owned(), column.to_owned());
         match context.action {

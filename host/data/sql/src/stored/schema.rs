@@ -20,6 +20,7 @@ pub(crate) struct Schema {
     /// The CREATE statements of the tables, in the order of `tables`, and then those of all other objects.
     pub definitions: Vec<String>,
     pub tables: Vec<StoredTable>,
+    pub views: Vec<String>,
     pub references: Vec<Reference>,
 }
 

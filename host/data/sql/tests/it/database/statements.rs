@@ -83,6 +83,18 @@ fn the_clock_and_random_numbers_come_from_the_environment() {
 }
 
 #[test]
+fn a_view_is_written_through_its_triggers() {
+    let triggers = "
+        CREATE TRIGGER adding INSTEAD OF INSERT ON names BEGIN INSERT INTO users (name) VALUES (new.name); END;
+        CREATE TRIGGER renaming INSTEAD OF UPDATE ON names BEGIN UPDATE users SET name = new.name WHERE name = old.name; END;";
+    let app = App::new(1, &format!("{SCHEMA}{triggers}"), "");
+    assert_eq!(app.run("INSERT INTO names VALUES ('Ada')"), "");
+    assert_eq!(app.run("UPDATE names SET name = 'Kim'"), "");
+    assert!(app.run("DELETE FROM names").contains("it is a view"));
+    assert_eq!(app.select("SELECT id, name FROM users"), "1|'Kim'");
+}
+
+#[test]
 fn a_failed_statement_changes_nothing() {
     let app = app();
     let mut draft = app.turn(1);
