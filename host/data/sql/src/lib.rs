@@ -62,7 +62,7 @@ pub use shared::{CATCH_UP_TIMEOUT, Rebuild, Status};
 pub use stored::{
     execute::Executed,
     format::{PRESENCE, decode_cell, decode_key, encode_cell, encode_key, literal},
-    ids::{IdClock, IdSource, counter_field, find_slot, take_slot},
+    ids::{IdClock, IdSource, SLOTS, counter_field, find_slot, take_slot},
     loader::aside::SetAside,
     planner::{Control, Plan, Write},
     transfer::{Fields, Transfer},

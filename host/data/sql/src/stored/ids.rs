@@ -21,7 +21,8 @@ use crate::query::Value;
 /// 2026-01-01, in Unix milliseconds.
 const EPOCH_MS: u64 = 1_767_225_600_000;
 
-const SLOTS: u8 = 64;
+/// How many nodes can generate ids in tables that merge.
+pub const SLOTS: u8 = 64;
 
 /// One statement generates fewer ids than this in a table that merges.
 pub(super) const BLOCK: i64 = 128;
