@@ -411,7 +411,7 @@ pub enum RunError {
     /// A query of the call was out of date when the call wrote to its database. It has what a new start needs, if one is safe.
     #[error(
         "a query's result had changed by the time the guest wrote to the database, so the turn is rolled back; run \
-         BEGIN IMMEDIATE before the query to prevent that"
+         BEGIN IMMEDIATE before the query, and send no request and wait for nothing until COMMIT"
     )]
     Conflict(Option<Restart>),
     /// A turn ended inside a transaction that had written.

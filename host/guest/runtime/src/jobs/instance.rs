@@ -90,6 +90,7 @@ impl Instance {
         let store = &mut self.slot.store;
         begin_call(store)?;
         store.data_mut().session.begin_database_call(restart);
+        store.data_mut().session.expect_writes();
         store.data().errors.take_said();
         let meter = store.data().cpu.clone();
         let on_job = self.on_job;

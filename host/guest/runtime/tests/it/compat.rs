@@ -230,3 +230,10 @@ async fn a_watcher_hears_of_local_and_remote_changes() {
     until("the last deletion", || size() == 1).await;
     assert!(!logs::of("compat-stranger").concat().contains("heard"));
 }
+
+#[tokio::test]
+async fn the_default_sqlite_database_of_spin_is_that_of_the_policy() {
+    let database = "[database]\nname = 'app'\nschema = 'schema.sql'\n\
+                    [inlined]\nschema = 'CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT UNIQUE)'";
+    assert!(succeeds(&Node::new(), load("compat-sqlite", &format!("{POLICY}{database}"), "sqlite")).await);
+}

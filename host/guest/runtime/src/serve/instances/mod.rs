@@ -188,6 +188,9 @@ impl InstancePool {
         if restart.is_some() {
             instance.slot.store.data_mut().session.begin_database_call(restart);
         }
+        if !request.method().is_safe() {
+            instance.slot.store.data_mut().session.expect_writes();
+        }
         let meter = instance.slot.store.data().cpu.clone();
         let body = request.extensions_mut().remove();
         let guest = Span::child("guest");

@@ -31,6 +31,8 @@ pub(in crate::session) struct Call {
     pub(super) changes: u64,
     /// Whether the call has committed, claimed or sent anything, so that it cannot start again.
     pub(super) has_output: bool,
+    /// Whether the call is a job, or a request with a method such as POST.
+    pub(super) expects_writes: bool,
     /// How many HTTP requests a WASI 0.3 guest had started at its last statement.
     pub(super) requests: u64,
     /// The locks that the call has taken by name.

@@ -28,11 +28,25 @@ impl Session {
         }
     }
 
-    /// Called before each statement that reads or writes rows.
-    pub(super) async fn prepare_statement(&mut self) -> Result<(), SessionError> {
+    /// Called before each query. A call that is likely to write and cannot start again takes the lock now.
+    pub(super) async fn prepare_query(&mut self) -> Result<(), SessionError> {
+        self.note_requests();
+        let call = &mut self.database;
+        if call.has_output && call.named.locks.is_empty() && std::mem::take(&mut call.expects_writes) {
+            call.ahead.get_or_insert_default();
+        }
+        self.prepare_statement().await
+    }
+
+    fn note_requests(&mut self) {
         if std::mem::replace(&mut self.database.requests, self.gate.requests()) != self.gate.requests() {
             self.note_output();
         }
+    }
+
+    /// Called before each statement that reads or writes rows.
+    pub(super) async fn prepare_statement(&mut self) -> Result<(), SessionError> {
+        self.note_requests();
         let Some(ahead) = self.database.ahead.clone().filter(|_| !self.has_database_lock()) else {
             return Ok(());
         };
@@ -134,6 +148,9 @@ impl Session {
 
     /// The node's slot for ids in tables that merge. Taking one needs the database's lock, once for each node.
     pub(crate) async fn id_slot(&mut self) -> Result<u8, SessionError> {
+        if let Some(slot) = self.node.given_slot.get() {
+            return Ok(*slot);
+        }
         let grant = self.grant.clone();
         let database: &Database = grant.policy().database().ok_or_else(Error::no_database)?;
         let node = self.open().await?.replica.node();

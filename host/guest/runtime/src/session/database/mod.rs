@@ -43,6 +43,11 @@ impl Session {
         }
     }
 
+    /// Notes that the call is likely to write to the database, if there is one.
+    pub(crate) fn expect_writes(&mut self) {
+        self.database.expects_writes = self.grant.policy().database().is_some();
+    }
+
     /// Notes that the call has done something that cannot be taken back.
     pub fn note_output(&mut self) {
         self.database.note_output();
@@ -161,7 +166,7 @@ impl Session {
         statement: &Arc<Statement>,
     ) -> Result<Result<Answer, Error>, SessionError> {
         let tables = self.tables().await?;
-        self.prepare_statement().await?;
+        self.prepare_query().await?;
         let environment = self.environment().await?;
         let result = self.traced_select(statement.clone(), MAX_ROWS, environment).await?;
         let Ok(answer) = &result else { return Ok(result) };

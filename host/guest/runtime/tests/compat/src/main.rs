@@ -36,6 +36,7 @@ fn main() {
                 assert!(matches!(get(15), Err(Error::Other(why)) if why.contains("node's memory")));
                 assert_eq!(get(1).unwrap().len(), 1);
             }
+            ["sqlite"] => sqlite(),
             ["settings"] => settings(),
             ["denied"] => {
                 assert!(matches!(open("one"), Err(Error::AccessDenied)));
@@ -53,6 +54,20 @@ fn main() {
             _ => panic!("{step}"),
         }
     }
+}
+
+fn sqlite() {
+    use bindings::fermyon::spin::sqlite as old;
+    use bindings::spin::sqlite::sqlite::{Connection, Error, Value};
+    assert!(matches!(Connection::open("other"), Err(Error::NoSuchDatabase)));
+    let connection = Connection::open("default").unwrap();
+    let insert = || connection.execute("INSERT INTO notes (text) VALUES (?)", &[Value::Text("tea".into())]);
+    insert().unwrap();
+    assert_eq!((connection.last_insert_rowid(), connection.changes()), (1, 1));
+    assert!(matches!(insert(), Err(Error::Io(message)) if message == "UNIQUE constraint failed: notes.text"));
+    let found = old::Connection::open("default").unwrap().execute("SELECT * FROM notes", &[]).unwrap();
+    assert_eq!(found.columns, ["id", "text"]);
+    assert!(matches!(&found.rows[0].values[..], [old::Value::Integer(1), old::Value::Text(text)] if text == "tea"));
 }
 
 fn keys(bucket: &Bucket) -> Vec<String> {

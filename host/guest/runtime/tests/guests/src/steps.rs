@@ -1,8 +1,9 @@
 //! Steps that the tests of cluster locks and jobs give to a guest, such as `lock=a,b;incr=n`. The guests of WASI 0.3 share this file.
 
 use numax::bindings::imports::numax::runtime::{
-    claims, common::Error, counters, docs, jobs, maps, messaging, registers, sets, sql, turn,
+    claims, common::Error, counters, database, docs, jobs, maps, messaging, registers, sets, sql, turn,
 };
+use std::cell::RefCell;
 
 /// Runs a step that needs nothing of WASI, and returns what it has to say.
 ///
@@ -47,6 +48,7 @@ fn call(step: &str) -> Result<Option<String>, Error> {
         "text" => return Ok(Some(docs::get(first, "text")?)),
         "note" => maps::set(&format!("note:{first}"), "title", second.as_bytes())?,
         "sql" => return Ok(Some(format!("{:?}", sql::query("SELECT title FROM notes", &[])?))),
+        "db" => return execute(&argument.replace('~', " ")),
         "claim" => drop(claims::claim(first, "owner", None)?),
         "publish" => messaging::publish(first, b"")?,
         // `enqueue=QUEUE,KEY,DELAY,PAYLOAD`, where the key can be empty. A `+` in the payload separates the job's steps.
@@ -67,4 +69,30 @@ fn call(step: &str) -> Result<Option<String>, Error> {
         other => panic!("there is no step {other}"),
     }
     Ok(None)
+}
+
+thread_local! {
+    /// The first cell of the last result that had one.
+    static LAST: RefCell<Option<sql::Value>> = const { RefCell::new(None) };
+}
+
+/// Runs a statement, and returns its rows or its failure. Each `?` gets the first cell of the last result.
+fn execute(statement: &str) -> Result<Option<String>, Error> {
+    let parameters =
+        vec![LAST.with_borrow(Clone::clone).unwrap_or(sql::Value::Null); statement.matches('?').count()];
+    let rows = match database::execute(statement, &parameters)? {
+        database::Outcome::Done(database::Changed { rows: database::Cells::Values(rows), .. }) => rows,
+        database::Outcome::Done(_) => panic!("the rows are packed"),
+        database::Outcome::Failed(failure) => {
+            return Ok(Some(format!("{}: {}", failure.code, failure.message)));
+        }
+    };
+    let Some(first) = rows.iter().flatten().next() else { return Ok(None) };
+    LAST.set(Some(first.clone()));
+    let cell = |value: &sql::Value| match value {
+        sql::Value::Integer(number) => number.to_string(),
+        sql::Value::Text(text) => text.clone(),
+        _ => "-".to_owned(),
+    };
+    Ok(Some(Vec::from_iter(rows.iter().flatten().map(cell)).join(",")))
 }

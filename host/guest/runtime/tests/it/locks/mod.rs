@@ -1,6 +1,7 @@
 //! `turn.lock` and `turn.once` with real guests, over a cluster that records their shares. The node's tests cover the vote.
 
 mod commit_points;
+mod database;
 mod once;
 mod output;
 mod reads;
