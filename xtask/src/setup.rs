@@ -12,6 +12,9 @@ pub const LOCKS_GUEST: &str = "bench/guests/locks";
 /// The guest that enqueues jobs and counts their runs.
 pub const JOB_RUNS_GUEST: &str = "bench/guests/job-runs";
 
+/// The app of the drill.
+pub const DRILL_GUEST: &str = "bench/guests/drill";
+
 /// One of the four example guests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Language {

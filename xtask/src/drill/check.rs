@@ -83,7 +83,8 @@ impl Drill {
     fn check_data(&mut self, node: Node) -> Result<Values> {
         let line = format!("numax export --node {node}");
         let mut values = parse_export(&self.cluster.script.query(&line)?.require(&line)?)?;
-        values.retain(|key, _| !key.starts_with(COMMITS));
+        // The next increment shows whether the database's rows agree with their count, which the model has.
+        values.retain(|key, _| !key.starts_with(COMMITS) && !key.starts_with("sql:"));
         self.model.data.check(&values)?;
         let claims = self.cluster.script.query_json(&format!("numax claims --json --node {node}"))?;
         let won = claims.as_array().into_iter().flatten().filter(|claim| claim["won"] == true);

@@ -10,8 +10,8 @@ use numax_harness::retry;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-/// The names that are locked. The guest keeps each count in the register `count:NAME`.
-pub const NAMES: [&str; 2] = ["seats", "stock"];
+/// The names that are locked. The guest keeps each count in the register `count:NAME`. It counts `tickets` in its database.
+pub const NAMES: [&str; 3] = ["seats", "stock", "tickets"];
 
 impl Drill {
     /// Sends an increment of one name to all these nodes at once. Returns whether all were confirmed.

@@ -50,7 +50,7 @@ pub struct Options {
     /// The program to test, instead of building it.
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
-    /// The component of bench/guests/job-runs, instead of building it.
+    /// The component of bench/guests/drill, instead of building it.
     #[arg(long, value_name = "PATH")]
     guest: Option<PathBuf>,
 }
@@ -60,7 +60,7 @@ pub fn run(options: &Options) -> Result<()> {
     let given =
         |path: &PathBuf| path.canonicalize().with_context(|| format!("cannot open {}", path.display()));
     let numax = options.program.as_ref().map_or_else(|| shell::step("build numax", setup::numax), given)?;
-    let build_guest = || setup::toolchain().and_then(|()| setup::component(&numax, setup::JOB_RUNS_GUEST));
+    let build_guest = || setup::toolchain().and_then(|()| setup::component(&numax, setup::DRILL_GUEST));
     let guest = options.guest.as_ref().map_or_else(|| shell::step("build the guest", build_guest), given)?;
     if options.seeds == 1 {
         let plan = Plan { steps: options.steps, operations: &options.operations };
@@ -88,7 +88,7 @@ pub fn run(options: &Options) -> Result<()> {
 
 /// The short seed of the full tier.
 pub fn short(numax: &Path) -> Result<()> {
-    let guest = setup::component(numax, setup::JOB_RUNS_GUEST)?;
+    let guest = setup::component(numax, setup::DRILL_GUEST)?;
     run_seed(numax, &guest, 1, &Plan { steps: 3, operations: &[] }, TIMEOUT_SECONDS)
 }
 

@@ -15,8 +15,6 @@ const KEYED: u64 = 4;
 
 const POLICY: &str = r#"[capabilities]
 counters = ["enqueued:*", "commits:*"]
-registers = ["count:*"]
-locks = true
 network = { serve = true, outbound = ["http://RECEIVER"] }
 [http]
 reuse = { max = 1000, idle = "60s" }

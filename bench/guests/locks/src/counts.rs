@@ -1,4 +1,4 @@
-//! The routes that count under locks. The guest `job-runs` has them too.
+//! The routes that count under locks. The guest `drill` has them too.
 
 use numax::http::{Request, Result};
 use numax::{Register, claims, turn};

@@ -7,23 +7,14 @@ use crate::drill::model::{RELEASE, Release};
 use crate::drill::nodes::Node;
 use anyhow::{Context, Result, ensure};
 
-const POLICY: &str = r#"[http]
-files = "app.public"
-[capabilities]
-claims = ["claim:*"]
-counters = ["enqueued:*", "commits:*"]
-registers = ["count:*"]
-locks = true
-network.serve = true
-[queues.work]
-[quotas]
-cpu_ms_per_run = 60000
-"#;
+const POLICY: &str = include_str!("../../../../bench/guests/drill/policy.toml");
+const SCHEMA: &str = include_str!("../../../../bench/guests/drill/schema.sql");
 
 /// Creates the app's files and the signing key, whose id is in the variable `key`.
 pub fn create_app(drill: &mut Drill) -> Result<()> {
     drill.run_command(r#"cp "$GUEST" app.wasm && mkdir app.public"#)?;
-    drill.run_command(&format!("cat >app.policy.toml <<END\n{POLICY}END"))?;
+    drill.run_command(&format!("cat >app.policy.toml <<END\n{POLICY}[http]\nfiles = 'app.public'\nEND"))?;
+    drill.run_command(&format!("cat >schema.sql <<END\n{SCHEMA}END"))?;
     drill.cluster.script.capture("key", "numax policy keygen release.key")
 }
 

@@ -1,0 +1,1 @@
+CREATE TABLE tickets (number INTEGER PRIMARY KEY);
