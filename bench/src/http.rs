@@ -4,12 +4,12 @@ use crate::product::Product;
 use crate::report::Figure;
 use anyhow::Result;
 use bytes::Bytes;
+use futures_util::TryFutureExt;
 use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::{Request, Response, service::service_fn};
 use hyper_util::rt::TokioIo;
 use numax_harness::{Server, free_address, load};
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -22,12 +22,7 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
     let home = tempfile::tempdir()?;
     let fresh = numax(product, home.path(), &wasm, "fresh", 1)?;
     let reused = numax(product, home.path(), &wasm, "reused", 1000)?;
-    let address = free_address()?;
-    let bare = Server::start(
-        Command::new(std::env::current_exe()?).arg("--bare-server").env(ADDRESS, address.to_string()),
-        address,
-        None,
-    )?;
+    let bare = start_bare("--bare-server", home.path())?;
 
     let [rps, cpu] = measure([&bare, &fresh, &reused], rounds, seconds)?;
     let names = ["hello, a fresh instance per request", "hello, instances reused 1,000 times"];
@@ -114,6 +109,22 @@ fn numax_on(
 
 /// The other side: hyper and nothing else.
 pub fn bare_server() -> Result<()> {
+    serve_bare(|| async { Ok(Bytes::from_static(b"Hello, world!")) })
+}
+
+/// Starts this program again with the flag of a bare server.
+pub fn start_bare(flag: &str, home: &std::path::Path) -> Result<Server> {
+    let address = free_address()?;
+    let mut command = Command::new(std::env::current_exe()?);
+    command.arg(flag).env(ADDRESS, address.to_string()).current_dir(home);
+    Server::start(&mut command, address, None)
+}
+
+/// Responds to every request with the result of `respond`.
+pub fn serve_bare<F>(respond: impl Fn() -> F + Clone + Send + 'static) -> Result<()>
+where
+    F: Future<Output = Result<Bytes>> + Send + 'static,
+{
     let address: SocketAddr = std::env::var(ADDRESS)?.parse()?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async move {
@@ -121,14 +132,13 @@ pub fn bare_server() -> Result<()> {
         loop {
             let (stream, _) = listener.accept().await?;
             stream.set_nodelay(true)?;
-            tokio::spawn(async move {
-                let hello = service_fn(|_: Request<Incoming>| async {
-                    Ok::<_, Infallible>(Response::new(Full::new(Bytes::from_static(b"Hello, world!"))))
-                });
-                let _ = hyper::server::conn::http1::Builder::new()
-                    .serve_connection(TokioIo::new(stream), hello)
-                    .await;
+            let respond = respond.clone();
+            let service = service_fn(move |_: Request<Incoming>| {
+                respond().map_ok(|body| Response::new(Full::new(body)))
             });
+            tokio::spawn(
+                hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service),
+            );
         }
     })
 }

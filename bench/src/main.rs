@@ -5,6 +5,7 @@ mod claims;
 mod client;
 mod cluster;
 mod copies;
+mod database;
 mod expiry;
 mod guest;
 mod history;
@@ -17,6 +18,7 @@ mod management;
 mod mesh;
 mod neighbours;
 mod nodes;
+mod postgres;
 mod product;
 mod quic;
 mod report;
@@ -40,7 +42,7 @@ static ALLOCATOR: numax_allocator::Allocator = numax_allocator::Allocator;
 #[command(bin_name = "cargo xtask bench")]
 struct Cli {
     /// The groups to run; when none is named, all but `cluster`, which starts 200 processes, `expiry`, `links` and `sites`,
-    /// which take long, and `jobs`, which needs PostgreSQL.
+    /// which take long, and `database` and `jobs`, which need PostgreSQL.
     groups: Vec<Group>,
     /// Where the figures go as JSON.
     #[arg(long, default_value = "target/bench/results.json")]
@@ -81,6 +83,9 @@ struct Cli {
     /// Serve hello from bare hyper until killed: the other side of the HTTP group.
     #[arg(long, hide = true)]
     bare_server: bool,
+    /// Insert orders into a SQLite file until killed: the other side of the database group.
+    #[arg(long, hide = true)]
+    sqlite_server: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -89,6 +94,7 @@ enum Group {
     Claims,
     Cluster,
     Copies,
+    Database,
     Edits,
     Expiry,
     Guest,
@@ -115,6 +121,9 @@ fn main() -> Result<()> {
     let cli = Cli::parse();
     if cli.bare_server {
         return http::bare_server();
+    }
+    if cli.sqlite_server {
+        return database::sqlite_server();
     }
     if let Some(home) = &cli.sql_rebuild {
         return sql::print_rebuild(home);
@@ -186,6 +195,9 @@ fn main() -> Result<()> {
     }
     if cli.groups.contains(&Group::Cluster) {
         figures.extend(cluster::run(&product).context("group cluster")?);
+    }
+    if cli.groups.contains(&Group::Database) {
+        figures.extend(database::run(&product, cli.rounds, cli.seconds).context("group database")?);
     }
     if cli.groups.contains(&Group::Expiry) {
         figures.extend(expiry::run(&product, cli.expiry_seconds).context("group expiry")?);

@@ -37,6 +37,15 @@ impl Mesh {
         Self::launch(product, "turns", count, &[], variables)
     }
 
+    /// Starts a node outside any cluster.
+    pub fn alone(product: &Product, wasm: &std::path::Path) -> Result<Self> {
+        let home = tempfile::tempdir()?;
+        let address = free_address()?;
+        let mut command = product.node(home.path());
+        command.arg(wasm).args(["--data", "n0", "--http", &address.to_string()]);
+        Ok(Self { nodes: vec![Server::start(&mut command, address, None)?], home })
+    }
+
     /// Starts these nodes of a relay. They reach each other only through it.
     pub fn relayed(
         product: &Product,

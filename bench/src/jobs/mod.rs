@@ -1,6 +1,5 @@
 //! Group `jobs`: one node beside graphile-worker on PostgreSQL, with the same durability and concurrency.
 
-mod postgres;
 mod sides;
 
 use crate::product::Product;

@@ -1,7 +1,7 @@
 //! The two job systems behind one interface. Both serve the routes of `bench/guests/jobs`.
 
-use super::postgres::Postgres;
 use crate::client::Client;
+use crate::postgres::Postgres;
 use crate::product::Product;
 use anyhow::{Context, Result, ensure};
 use http_body_util::BodyExt;

@@ -7,7 +7,6 @@ use crate::mesh::{Mesh, count};
 use crate::product::Product;
 use crate::report::{Figure, median};
 use anyhow::{Result, bail, ensure};
-use numax_harness::{Server, free_address};
 use numax_relay::{Links, Relay};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -105,7 +104,7 @@ pub fn run(
     let what = "one name: the pause after its holder is killed";
     figures.push(Figure::new("locks", what, "ms", &pauses, "10 s, for the longest", &[TAKEOVER_MS]));
 
-    let node = start_alone(product, &product.guest("locks")?)?;
+    let node = Mesh::alone(product, &product.guest("locks")?)?;
     let sides = [(&node, Work::OneName("lock", "busy")), (&node, Work::OneName("here", "local"))];
     let [alone, here] = runtime.block_on(measure(sides, CLIENTS, plan))?;
     figures.push(rate("`lock` on a single node", &alone, "`lockHere`", &here));
@@ -114,8 +113,8 @@ pub fn run(
     // This guest does not import the locks, so an older program can run it.
     let wasm = product.guest("claims")?;
     let write = Work::NewNames("write", "true");
-    let node = start_alone(product, &wasm)?;
-    let other_node = start_alone(other, &wasm)?;
+    let node = Mesh::alone(product, &wasm)?;
+    let other_node = Mesh::alone(other, &wasm)?;
     let [plain, other] = runtime.block_on(measure([(&node, write), (&other_node, write)], CLIENTS, plan))?;
     figures.push(rate("a write without locks on a single node", &plain, other_name, &other));
     Ok(figures)
@@ -165,15 +164,6 @@ async fn single_request_ms(mesh: &Mesh) -> Result<f64> {
 fn new_name() -> String {
     static NAMES: AtomicU64 = AtomicU64::new(0);
     format!("{:016x}", numax_crdt::mix(NAMES.fetch_add(1, Ordering::Relaxed)))
-}
-
-/// Starts a node outside any cluster.
-fn start_alone(product: &Product, wasm: &std::path::Path) -> Result<Mesh> {
-    let home = tempfile::tempdir()?;
-    let address = free_address()?;
-    let mut command = product.node(home.path());
-    command.arg(wasm).args(["--data", "n0", "--http", &address.to_string()]);
-    Ok(Mesh { nodes: vec![Server::start(&mut command, address, None)?], home })
 }
 
 pub async fn wait_for_majority(mesh: &Mesh) -> Result<()> {

@@ -29,20 +29,52 @@ struct Programs {
 impl Postgres {
     /// Without `sync_commits`, the log is synced every 100 ms, as with numax's durability `interval`.
     pub fn start(sync_commits: bool) -> Result<Self> {
+        Self::create(&format!("--synchronous_commit={sync_commits}"))
+    }
+
+    /// Starts a primary, and a standby that syncs each commit before the primary confirms it.
+    pub fn with_standby() -> Result<[Self; 2]> {
+        let primary = Self::create("--synchronous_standby_names=*")?;
+        let programs = Programs::find()?;
+        programs.hand_over_home()?;
+        let copy = ["--pgdata=data", "--write-recovery-conf", "--checkpoint=fast", "--dbname", &primary.url];
+        run(programs.command("pg_basebackup").args(copy))?;
+        let standby = Self::serve(programs, "", "--hot_standby=on")?;
+        Ok([primary, standby])
+    }
+
+    /// Runs statements with psql.
+    pub fn execute(&self, statements: &str) -> Result<()> {
+        run(self.programs.command("psql").args(["--command", statements, &self.url])).map(drop)
+    }
+
+    /// Repeats a statement from so many clients with pgbench, and returns the commits a second.
+    pub fn rate(&self, statement: &str, clients: usize, seconds: u64) -> Result<f64> {
+        fs::write(self.programs.home.path().join("script.sql"), statement)?;
+        let mut command = self.programs.command("pgbench");
+        command.args(["--no-vacuum", "--protocol=prepared", "--file=script.sql"]);
+        command.args([&format!("--client={clients}"), &format!("--time={seconds}"), &self.url]);
+        let report = run(&mut command)?;
+        let rate = report.split("tps = ").nth(1).and_then(|rest| rest.split_whitespace().next());
+        Ok(rate.with_context(|| format!("pgbench has printed no rate: {report}"))?.parse()?)
+    }
+
+    fn create(setting: &str) -> Result<Self> {
         let programs = Programs::find()?;
         let password = format!("{:x}", RandomState::new().hash_one(0));
         fs::write(programs.home.path().join("password"), &password)?;
-        if programs.is_root {
-            run(Command::new("chown").args(["-R", "postgres:"]).arg(programs.home.path()))?;
-        }
+        programs.hand_over_home()?;
         let init = ["--pgdata=data", "--username=bench", "--auth=scram-sha-256", "--pwfile=password"];
         run(programs.command("initdb").args(init).args(["--no-locale", "--encoding=UTF8", "--no-sync"]))?;
+        Self::serve(programs, &password, setting)
+    }
 
+    fn serve(programs: Programs, password: &str, setting: &str) -> Result<Self> {
         let port = free_address()?.port().to_string();
         let log = programs.home.path().join("log");
         let mut command = programs.command("postgres");
         command.args(["-D", "data", "-h", "127.0.0.1", "-p", &port, "--unix_socket_directories="]);
-        command.arg(format!("--synchronous_commit={sync_commits}")).arg("--wal_writer_delay=100ms");
+        command.args([setting, "--wal_writer_delay=100ms"]);
         let mut server = Process::start(&mut command, Some(&log))?;
         server.wait_until_ready(Some(&log), || {
             run(programs.command("pg_isready").args(["-h", "127.0.0.1", "-p", &port])).is_ok()
@@ -92,6 +124,13 @@ impl Programs {
         Ok(Self { bin: bin(&newest), home: tempfile::tempdir()?, is_root })
     }
 
+    fn hand_over_home(&self) -> Result<()> {
+        if self.is_root {
+            run(Command::new("chown").args(["-R", "postgres:"]).arg(self.home.path()))?;
+        }
+        Ok(())
+    }
+
     fn command(&self, name: &str) -> Command {
         let program = self.bin.join(name);
         let mut command = Command::new(if self.is_root { Path::new("setpriv") } else { &program });
@@ -103,8 +142,8 @@ impl Programs {
     }
 }
 
-fn run(command: &mut Command) -> Result<()> {
+fn run(command: &mut Command) -> Result<String> {
     let output = command.output().with_context(|| format!("cannot start {command:?}"))?;
     ensure!(output.status.success(), "{command:?} failed: {}", String::from_utf8_lossy(&output.stderr));
-    Ok(())
+    Ok(String::from_utf8(output.stdout)?)
 }

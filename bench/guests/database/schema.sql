@@ -1,0 +1,12 @@
+CREATE TABLE orders (id INTEGER PRIMARY KEY, customer TEXT NOT NULL);
+CREATE TABLE lines (
+  id INTEGER PRIMARY KEY,
+  order_id INTEGER NOT NULL REFERENCES orders,
+  product INTEGER NOT NULL,
+  quantity INTEGER NOT NULL CHECK (quantity > 0)
+);
+CREATE INDEX lines_by_order ON lines (order_id);
+
+CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance INTEGER NOT NULL CHECK (balance >= 0));
+CREATE TABLE events (id INTEGER PRIMARY KEY, kind TEXT NOT NULL);
+CREATE TABLE items (id INTEGER PRIMARY KEY, stock INTEGER NOT NULL);
