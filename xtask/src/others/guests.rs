@@ -8,12 +8,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The apps of `xtask/other-hosts` that run: name, store, and the answer once each node has had a POST with its name.
-const RUNNING: [(&str, &str, &str); 9] = [
+const RUNNING: [(&str, &str, &str); 10] = [
     ("spin_greeting", "default", "hello hello"),
     ("spin_notes", "notes", "abc"),
     ("spin_report", "default", "3"),
     ("spin_router", "default", "root"),
     ("spin_seats", "seats", "abc"),
+    ("spin_sqlite", "default", "abc"),
     ("spin_stock", "default", "-6"),
     ("wasmcloud_greeting", "default", "hello"),
     ("wasmcloud_tags", "tags", "abc"),
@@ -21,10 +22,11 @@ const RUNNING: [(&str, &str, &str); 9] = [
 ];
 
 /// The others, with what `numax check` must say.
-const REFUSED: [(&str, &str); 2] = [
-    ("spin_sqlite", "fermyon:spin/sqlite@2.0.0: unknown"),
-    ("wasmcloud_broker", "wasmcloud:messaging/consumer@0.2.0: unknown"),
-];
+const REFUSED: [(&str, &str); 1] = [("wasmcloud_broker", "wasmcloud:messaging/consumer@0.2.0: unknown")];
+
+/// The end of a policy with a database, as `numax build` would write it.
+pub(super) const DATABASE: &str = "[database]\nname = 'app'\nschema = 'schema.sql'\n\
+    [inlined]\nschema = 'CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT UNIQUE)'\n";
 
 /// Builds the apps, and gives their folder.
 fn build_apps() -> Result<PathBuf> {
@@ -56,6 +58,7 @@ pub fn other_hosts(numax: &Path) -> Result<()> {
         // One of them answers `/`, which shows that a node is ready.
         let route = if index == 0 { "*" } else { name };
         let policy = format!("{grants}\nenv = ['greeting']\n[http]\nroutes = ['/{route}']\n");
+        let policy = if name == "spin_sqlite" { policy + DATABASE } else { policy };
         fs::write(wasm(name).with_extension("policy.toml"), policy)?;
     }
 

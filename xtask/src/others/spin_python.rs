@@ -1,5 +1,6 @@
 //! Apps of Spin's Python SDKs, built as their manuals say. They import all of Spin's interfaces, and use few of them.
 
+use super::guests::DATABASE;
 use super::wasi03::{expect, serve};
 use crate::shell;
 use anyhow::{Result, ensure};
@@ -49,17 +50,20 @@ fn build(sdk: &Sdk, home: &Path) -> Result<PathBuf> {
     Ok(out)
 }
 
-/// Each app runs under the policy that `policy init` writes, and survives a call of an unsupported import.
+/// Each app runs under the policy that `policy init` writes, uses a database, and survives a call of an unsupported import.
 pub fn apps_of_both_sdks(numax: &Path) -> Result<()> {
     let home = tempfile::tempdir()?;
     for sdk in &SDKS {
-        let node = serve(numax, home.path(), &build(sdk, home.path())?)?;
+        let wasm = build(sdk, home.path())?;
+        let least = shell::output(Command::new(numax).args(["policy", "init", "--stdout"]).arg(&wasm))?;
+        fs::write(wasm.with_extension("policy.toml"), format!("{least}\n{DATABASE}"))?;
+        let node = serve(numax, home.path(), &wasm)?;
         expect(&node, ("GET", "/", ""), 200, "Hello from Python!")?;
         expect(&node, ("POST", "/drink", "tea"), 200, "tea")?;
-        expect(&node, ("GET", "/sqlite", ""), 500, "")?;
+        expect(&node, ("GET", "/sqlite", ""), 200, "jam")?;
+        expect(&node, ("GET", "/redis", ""), 500, "")?;
         expect(&node, ("GET", "/drink", ""), 200, "tea")?;
-        let names_it =
-            |line: &str| line.contains("/sqlite@") && line.contains("which numax does not support");
+        let names_it = |line: &str| line.contains("/redis@") && line.contains("which numax does not support");
         ensure!(
             node.log().lines().any(names_it),
             "{}: the log does not name the import:\n{}",
