@@ -9,6 +9,7 @@ mod copies;
 mod curl;
 #[cfg(feature = "dashboard")]
 mod dashboard;
+pub(crate) mod database;
 mod deploy;
 mod extended;
 mod failed_log;

@@ -3,6 +3,7 @@
 mod app_data;
 mod cluster;
 mod data;
+mod database;
 mod interface;
 mod jobs;
 mod locks;
