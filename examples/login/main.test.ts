@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { sql } from '@numax/sdk';
 import { node } from '@numax/sdk/test';
 import * as app from './src/main.ts';
 
@@ -19,6 +20,20 @@ test('a user can write notes until the sign-out', async () => {
   assert.equal((await write()).status, 204);
   await post(server, '/sign-out', {}, cookie);
   assert.equal((await write()).status, 401);
+});
+
+test('a node that is cut off adds, changes and deletes notes', async () => {
+  const [a, b] = [node(app, { env }), node(app, { env })];
+  await a.sync(b);
+  const cookie = (await post(a, '/sign-up/email', ada)).headers.getSetCookie()[0].split(';')[0];
+  await a.cut(b);
+  const send = (method: string, id: string, body?: string) => b.fetch(`http://localhost/api/notes/${id}`, { method, headers: { cookie }, body });
+  await send('PUT', '1', 'Buy tea');
+  await send('PUT', '2', 'Buy milk');
+  await send('PUT', '1', 'Buy green tea');
+  await send('DELETE', '2');
+  await a.sync(b);
+  assert.deepEqual(await a.turn(() => sql`SELECT id, text FROM notes`), [{ id: '1', text: 'Buy green tea' }]);
 });
 
 test('an address has one account, and gets one e-mail', async () => {

@@ -1,10 +1,16 @@
 // Better Auth's options, and its instance for a request.
 
-import { HttpError, env, map } from '@numax/sdk';
+import { HttpError, database, env, turn } from '@numax/sdk';
 import { betterAuth } from '@numax/sdk/better-auth';
 import type { BetterAuthOptions } from 'better-auth';
 import { genericOAuth } from 'better-auth/plugins/generic-oauth';
 import { sendMail } from './mail.ts';
+
+/** A turn writes at most 10,000 values, so this commits after each 1,000 notes. */
+function deleteNotes(user: string): void {
+  const statement = 'DELETE FROM notes WHERE userId = ?1 AND id IN (SELECT id FROM notes WHERE userId = ?1 LIMIT 1000)';
+  while (database.execute(statement, user).changes > 0) turn.commit();
+}
 
 /** After you add a plugin or a field here, run `npm run tables`. */
 export const options = {
@@ -23,7 +29,7 @@ export const options = {
   },
   databaseHooks: {
     // Better Auth deletes only its own rows with a user.
-    user: { delete: { after: async (user) => void map(`notes:${user.id}`).clear() } },
+    user: { delete: { after: async (user) => deleteNotes(user.id) } },
   },
   plugins: [],
 } satisfies BetterAuthOptions;

@@ -1,17 +1,17 @@
 // Better Auth under /api/auth, and a list of notes that only its owner can see.
 
-import { HttpError, env, follow, map } from '@numax/sdk';
+import { HttpError, database, env, follow, sql } from '@numax/sdk';
 import { type Context, Hono } from 'hono';
 import { authFor, authWithProviderFor } from './auth.ts';
 
 const MAX_NOTE_LENGTH = 500;
 
 /** All tabs share one cookie. So the page names the user whom it shows, in case another tab has signed in as somebody else. */
-function notesOf(c: Context, session: { user: { id: string } } | null) {
+function ownerOf(c: Context, session: { user: { id: string } } | null): string {
   if (!session) throw new HttpError(401, 'sign in first');
   const shownUser = c.req.query('user');
   if (shownUser && shownUser !== session.user.id) throw new HttpError(409, 'another account is signed in');
-  return map(`notes:${session.user.id}`);
+  return session.user.id;
 }
 
 const sessionOf = (request: Request) => authFor(request).api.getSession({ headers: request.headers, query: { disableRefresh: true } });
@@ -26,21 +26,27 @@ app.get('/api/settings', (c) => c.json({ hasProvider: Boolean(env.OIDC_ISSUER) }
 
 // An event stream. When the session is removed on any node, the node repeats this request, and the 401 closes the stream.
 app.get('/api/notes', async (c) => {
-  follow(notesOf(c, await authFor(c.req.raw).liveSession(c.req.raw)));
+  const owner = ownerOf(c, await authFor(c.req.raw).liveSession(c.req.raw));
+  // A live query has at most 1,000 rows. The page's ids grow with time, so these are the newest.
+  follow(sql.live`SELECT id, text FROM notes WHERE userId = ${owner} ORDER BY id DESC LIMIT 1000`);
   return c.body(null);
 });
 
 // The page chooses the id, so a retry adds no second note.
 app.put('/api/notes/:id{[\\w-]{1,64}}', async (c) => {
-  const notes = notesOf(c, await sessionOf(c.req.raw));
+  const owner = ownerOf(c, await sessionOf(c.req.raw));
   const text = (await c.req.text()).trim();
   if (!text || text.length > MAX_NOTE_LENGTH) throw new HttpError(400, `a note has 1 to ${MAX_NOTE_LENGTH} characters`);
-  notes.set(c.req.param('id'), text);
+  database.execute(
+    'INSERT INTO notes (userId, id, text) VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET text = excluded.text',
+    owner, c.req.param('id'), text,
+  );
   return c.body(null, 204);
 });
 
 app.delete('/api/notes/:id', async (c) => {
-  notesOf(c, await sessionOf(c.req.raw)).remove(c.req.param('id'));
+  const owner = ownerOf(c, await sessionOf(c.req.raw));
+  database.execute('DELETE FROM notes WHERE userId = ? AND id = ?', owner, c.req.param('id'));
   return c.body(null, 204);
 });
 

@@ -15,7 +15,7 @@ const read = (path) => readFileSync(new URL(`../../../${path}`, import.meta.url)
 const guide = read('docs/guides/login.md');
 
 /** The code block whose first line is a comment with this name. */
-const sample = (name) => new RegExp(`\`\`\`\\w+\\n((?://|#) ${name}\\n.*?)\`\`\``, 's').exec(guide)[1];
+const sample = (name) => new RegExp(`\`\`\`\\w+\\n((?://|#|--) ${name}\\n.*?)\`\`\``, 's').exec(guide)[1];
 const packageWith = (dependencies) => JSON.stringify({ type: 'module', dependencies: { '@numax/sdk': 'file:.numax/sdk', ...dependencies } });
 const run = async (cwd, program, ...args) => (await promisify(execFile)(program, args, { cwd })).stdout;
 
@@ -35,7 +35,7 @@ async function start(t, project, variables) {
 }
 
 test('Better Auth in an app', withLogs(async (t) => {
-  const files = Object.fromEntries(['main.js', 'tables.js', 'policy.toml'].map((file) => [file, sample(`better-auth/${file}`)]));
+  const files = Object.fromEntries(['main.js', 'tables.js', 'policy.toml', 'schema.sql'].map((file) => [file, sample(`better-auth/${file}`)]));
   const project = write('own', { ...files, 'package.json': packageWith({ 'better-auth': '~1.7.30', hono: '^4' }) });
   await numax('build', project);
   appendFileSync(join(project, 'policy.toml'), await run(project, 'node', 'tables.js'));
@@ -47,7 +47,7 @@ test('Better Auth in an app', withLogs(async (t) => {
   const signedUp = await post('/sign-up/email', { name: 'Ada', username: 'ada', email: 'ada@example.com', password: 'correct horse' });
   const cookie = signedUp.headers.getSetCookie()[0].split(';')[0];
   assert.equal(await (await fetch(`${origin}/me`, { headers: { cookie } })).text(), 'ada@example.com');
-  assert.match(await numax('sql', 'own', '--data', `${project}-data`, /```sql\n(.*)\n/.exec(guide)[1]), /ada@example.com/);
+  assert.match(await numax('sql', 'own', '--data', `${project}-data`, /```sql\n(SELECT .*)\n/.exec(guide)[1]), /ada@example.com/);
   const stream = await fetch(`${origin}/notes`, { headers: { cookie } });
   await post('/sign-out', {}, cookie);
   assert.match(await stream.text(), /"closed":4401/);

@@ -81,11 +81,12 @@ test('the checks pass for a user without a password, and a deletion removes the 
   const cookie = await open(await linkFor('ada@example.com'));
   const { id } = await userOf(cookie);
   await addNote(cookie);
+  assert.match(await numax('keys', 'sql:notes:', ...DATA), new RegExp(id));
   await checks();
   await linkFor('ada@example.com');
   await post('/request-password-reset', { email: 'ada@example.com' });
   assert.equal((await post('/delete-user', {}, cookie)).status, 200);
-  assert.doesNotMatch(await numax('keys', 'notes:', ...DATA), new RegExp(id));
+  assert.doesNotMatch(await numax('keys', 'sql:notes:', ...DATA), new RegExp(id));
   await checks();
   const left = (await follow('erase', 'auth_verification', (script) => script.replace('USER_ID', id))).match(/auth:verification:\w+/g);
   assert.equal(left.length, 2);
@@ -113,7 +114,7 @@ test('after an import, the procedure leaves an address one user', withLogs(async
   const cookie = cookieOf(await post('/sign-up/email', person));
   const { id } = await userOf(cookie);
   await addNote(cookie);
-  writeFileSync(join(home, 'old.jsonl'), `${await numax('export', 'auth:', ...DATA)}\n${await numax('export', 'notes:', ...DATA)}\n`);
+  writeFileSync(join(home, 'old.jsonl'), `${await numax('export', 'auth:', ...DATA)}\n${await numax('export', 'sql:notes:', ...DATA)}\n`);
   await post('/delete-user', {}, cookie);
   const again = { ...person, password: 'the new password' };
   assert.equal((await post('/sign-up/email', again)).status, 200);
@@ -122,7 +123,7 @@ test('after an import, the procedure leaves an address one user', withLogs(async
   assert.match(await failedChecks(), new RegExp(`shared_address.*${id}`, 's'));
   await follow('login', 'auth:user:ID', (script) => script.replace('ID', id));
   const [, account] = new RegExp(`account_without_user.*?(\\w{32})\\W+${id}.*note_without_user.*${id}`, 's').exec(await failedChecks());
-  for (const key of [`auth:account:${account}`, `notes:${id}`]) await numax('remove', key, ...DATA);
+  for (const key of [`auth:account:${account}`, `sql:notes:notes:["${id}","1"]`]) await numax('remove', key, ...DATA);
   await checks();
   assert.deepEqual([(await post('/sign-in/email', person)).status, (await post('/sign-in/email', again)).status], [401, 200]);
 }));

@@ -183,7 +183,7 @@ test("the project's own tests pass, and `npm run tables` adds the tables of a pl
   // Without this variable, the inner test runner would report to this one, and always exit with 0.
   const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
   const npm = async (...args) => (await promisify(execFile)('npm', args, { cwd: project, env })).stdout;
-  assert.match(await npm('test'), /pass 3/);
+  assert.match(await npm('test'), /pass 4/);
   const source = join(project, 'src/auth.ts');
   const plugin = "import { organization } from 'better-auth/plugins';\n";
   writeFileSync(source, plugin + readFileSync(source, 'utf8').replace('plugins: [],', 'plugins: [organization()],'));

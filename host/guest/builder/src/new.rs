@@ -31,7 +31,7 @@ macro_rules! login_example {
 /// The files of the template `login` that come from its example.
 const LOGIN_EXAMPLE: &Files = login_example!(
     "src/main.ts" "src/auth.ts" "src/mail.ts" "main.test.ts" "tables.ts" "load.js" "public/index.html" "package.json"
-    "policy.toml"
+    "policy.toml" "schema.sql"
 );
 
 /// The template with a database and an ORM.
