@@ -1,14 +1,18 @@
 //! Names and shows the rows of a `[database]` in the commands that work on keys.
 
+use numax_api_types::{KeyQuery, ModuleFacts};
 use numax_policy::database::PREFIX;
 use numax_sql::{PRESENCE, Value, decode_cell, decode_key, encode_key, literal};
 use numax_text::escape::{escape, unescape};
 
+use crate::exit::Failure;
+use crate::target::Running;
+
 /// A table, written `DATABASE.TABLE`.
 #[derive(Debug, Clone)]
 pub(crate) struct TableName {
-    /// What the keys of its rows begin with.
-    prefix: String,
+    database: String,
+    table: String,
 }
 
 impl std::str::FromStr for TableName {
@@ -17,14 +21,35 @@ impl std::str::FromStr for TableName {
     fn from_str(text: &str) -> Result<Self, String> {
         let (database, table) =
             text.split_once('.').ok_or("write the database's name and the table's, such as shop.orders")?;
-        Ok(Self { prefix: format!("{PREFIX}{database}:{table}:") })
+        Ok(Self { database: database.to_owned(), table: table.to_owned() })
     }
 }
 
 impl TableName {
     /// The prefix of its keys, escaped.
     pub(crate) fn prefix(&self) -> String {
-        escape(self.prefix.as_bytes())
+        escape(format!("{PREFIX}{}:{}:", self.database, self.table).as_bytes())
+    }
+
+    /// Fails unless the table has rows, or a module declares it in a database that has data. A mistyped name would only find no changes.
+    pub(crate) fn check(&self, node: &Running) -> Result<(), Failure> {
+        let Self { database, table } = self;
+        let has_keys = |prefix: String| {
+            let query = KeyQuery { prefix, limit: Some(1), ..KeyQuery::default() };
+            node.call(async |node| node.keys(&query).await).map(|page| !page.keys.is_empty())
+        };
+        let modules: Vec<ModuleFacts> = node.call(async |node| node.fetch(&["modules"], ()).await)?;
+        let is_declared =
+            modules.iter().flat_map(|module| &module.tables).any(|it| it.columns.contains_key(table));
+        if has_keys(self.prefix())?
+            || (is_declared && has_keys(escape(format!("{PREFIX}{database}").as_bytes()))?)
+        {
+            return Ok(());
+        }
+        Err(Failure::usage(format!(
+            "the node knows no table {database}.{table}; use the `name` under [database] and the schema's spelling, or name keys that begin with {}",
+            self.prefix()
+        )))
     }
 
     /// The escaped key of a row. Its primary key is a number, a text, or a JSON array.
@@ -35,7 +60,7 @@ impl TableName {
             _ => Some(format!("[{primary_key}]")).filter(|array| decode_key(array).is_some()),
         };
         let array = array.or_else(|| encode_key(&[Value::Text(primary_key.to_owned())])).unwrap_or_default();
-        escape(format!("{}{array}", self.prefix).as_bytes())
+        self.prefix() + &escape(array.as_bytes())
     }
 }
 

@@ -19,7 +19,9 @@ pub(crate) fn run(args: &HistoryArgs) -> Result<(), Failure> {
     let family = args.family.clone();
     let from = args.from.clone();
     let query = HistoryQuery { key, family, from, limit: Some(args.limit) };
-    let history = ask(&args.target.connect()?, async |node| node.key_history(&query).await)?;
+    let node = args.target.connect()?;
+    args.table.iter().try_for_each(|table| table.check(&node))?;
+    let history = ask(&node, async |node| node.key_history(&query).await)?;
     if args.json {
         print_json(&json!(history));
         return Ok(());

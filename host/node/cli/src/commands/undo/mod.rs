@@ -98,7 +98,9 @@ pub(crate) fn run(args: &UndoArgs) -> Result<(), Failure> {
         UndoEvent::Entry(entry) => text.entry(&entry),
         UndoEvent::Finished(_) | UndoEvent::Failed { .. } => {}
     };
-    let result = args.target.connect()?.block_on(async |client| client.undo(&request, show).await);
+    let node = args.target.connect()?;
+    args.tables.iter().try_for_each(|table| table.check(&node))?;
+    let result = node.block_on(async |client| client.undo(&request, show).await);
     let result = result.map_err(failure);
     let Some((from, to)) = &facts.period else { return result.map(drop) };
     if args.json {

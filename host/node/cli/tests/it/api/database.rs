@@ -160,6 +160,9 @@ fn operators_export_import_and_undo_tables() {
     assert_eq!(execute(&node, "INSERT INTO users (name) VALUES ('new') RETURNING id"), "4");
     site.numax("history --table shop.users 2 --data d")
         .expect(0, &["updated name = 'Kimberly'", "inserted coins = 2"]);
+    site.numax("history --table shop.user 2 --data d").expect(2, &["no table shop.user"]);
+    site.numax(&format!("undo --table store.users --from {from} --yes --data d"))
+        .expect(2, &["no table store.users"]);
     site.numax(&format!("undo --table shop.users --prefix sql:shop --from {from} --yes --data d"))
         .expect(0, &["shop.users [2] name  'Kimberly' -> 'kim'"]);
     assert_eq!(execute(&node, "INSERT INTO users (name) VALUES ('next') RETURNING id"), "5");
