@@ -101,7 +101,7 @@ fn run(Fixture { database, expected, .. }: &Fixture, input: &[u8]) -> bool {
         }
         Err(Error::Invalid(message)) => assert_ne!(message, ""),
         Err(Error::Interrupted) => {}
-        Err(Error::Unavailable(message)) => panic!("{message}"),
+        Err(error) => panic!("{error}"),
     }
     assert_eq!(probe(database), *expected);
     // A loaded machine can interrupt a valid query.
