@@ -158,13 +158,19 @@ fn operators_export_import_and_undo_tables() {
     let from = time(now_ms());
     execute(&node, "UPDATE users SET name = 'Kimberly' WHERE id = 2");
     assert_eq!(execute(&node, "INSERT INTO users (name) VALUES ('new') RETURNING id"), "4");
-    site.numax("history --table shop.users 2 --data d")
-        .expect(0, &["updated name = 'Kimberly'", "inserted coins = 2"]);
+    let history = site.numax("history --table shop.users 2 --data d").expect(0, &[]).out;
+    assert!(
+        history.contains("updated name = 'Kimberly'") && history.contains("inserted coins = 2"),
+        "{history}"
+    );
     site.numax("history --table shop.user 2 --data d").expect(2, &["no table shop.user"]);
     site.numax(&format!("undo --table store.users --from {from} --yes --data d"))
         .expect(2, &["no table store.users"]);
-    site.numax(&format!("undo --table shop.users --prefix sql:shop --from {from} --yes --data d"))
-        .expect(0, &["shop.users [2] name  'Kimberly' -> 'kim'"]);
+    let undone = site
+        .numax(&format!("undo --table shop.users --prefix sql:shop --from {from} --yes --data d"))
+        .expect(0, &[])
+        .out;
+    assert!(undone.contains("shop.users [2] name  'Kimberly' -> 'kim'"), "{undone}");
     assert_eq!(execute(&node, "INSERT INTO users (name) VALUES ('next') RETURNING id"), "5");
 
     site.write(
@@ -172,8 +178,9 @@ fn operators_export_import_and_undo_tables() {
         r#"{"family":"maps","key":"sql:shop:users:[9]","value":{"":"","name":"\u0003ada"}}"#,
     );
     site.numax("import twin.jsonl --data d").expect(0, &[]);
-    site.numax("sql shop --checks --data d").expect(1, &["[9]", "UNIQUE"]);
-    assert!(site.numax("status --data d").out.contains("has set 1 row aside"));
+    let checks = site.numax("sql shop --checks --data d").expect(1, &[]).out;
+    assert!(checks.contains("[9]") && checks.contains("UNIQUE"), "{checks}");
+    until("the status has the row", || site.numax("status --data d").out.contains("has set 1 row aside"));
     site.numax("remove sql:shop:users:[9] --data d").expect(0, &[]);
     until("the row is gone", || !site.numax("status --data d").out.contains("aside"));
 }
