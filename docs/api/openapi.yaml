@@ -1946,7 +1946,9 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/CheckResult'
-          description: In the order of the policy, with the settled checks last. It is empty if the policy has none.
+          description: |-
+            In the order of the policy, with the settled checks last. If rows of a database are set aside, the failed check
+            `_set_aside` follows.
     ClaimFacts:
       type: object
       description: A won claim or an unmarked attempt, as one node knows it.
@@ -4253,6 +4255,11 @@ components:
           type: integer
           format: int64
           description: The number of rebuilds since the tables were opened.
+          minimum: 0
+        set_aside:
+          type: integer
+          format: int64
+          description: The number of rows of its database that no statement sees, because they break a rule of the schema.
           minimum: 0
     TelemetryReport:
       type: object
