@@ -341,7 +341,11 @@ mod tests {
                 .map(|policy| Diff::between(&base, &policy))
                 .all(|it| it.won.is_empty() && it.changed.is_empty())
         };
-        let is_exempt = |key: &String| without_effect.iter().chain(&dependent).any(|exempt| key == exempt);
+        let is_exempt = |key: &String| {
+            without_effect.iter().chain(&dependent).any(|exempt| key == exempt)
+                || key.starts_with("database.")
+                || key.starts_with("inlined.")
+        };
         let omitted = Vec::from_iter(all.iter().flatten().filter(|key| !is_exempt(key)).filter(is_omitted));
         assert!(omitted.is_empty(), "{omitted:?}");
     }
@@ -351,6 +355,17 @@ mod tests {
         let trapping = Policy::parse(crate::TRAP_IMPORTS, "").unwrap();
         let changed = vec![r#"unsupported_imports: "refuse" -> "trap""#.to_owned()];
         assert_eq!(Diff::between(&Policy::default_denied(), &trapping), Diff { changed, ..Diff::default() });
+    }
+
+    #[test]
+    fn a_database_is_a_grant_and_each_of_its_settings_is_a_change() {
+        let old = "[inlined]\nschema = 'one'\n[database]\nname = 'a'\nschema = 'a.sql'\n";
+        assert_eq!(diff("", old).won, [r#"database = "a""#]);
+        assert_eq!(diff(old, &old.replace("'a'", "'b'")).won, [r#"database = "b""#]);
+        assert_eq!(diff(old, &old.replace("one", "two")).changed.len(), 1);
+        for line in ["merge = ['t']", "renamed = { 't.a' = 'b' }", "search = { t = ['a'] }"] {
+            assert_eq!(diff(old, &format!("{old}{line}")).changed.len(), 1, "{line}");
+        }
     }
 
     #[test]

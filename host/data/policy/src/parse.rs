@@ -96,6 +96,13 @@ pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
         }
         if let Some(value) = root.get("database") {
             policy.database = crate::database::read(&value, root);
+        } else if let Some(value) =
+            root.get(crate::database::INLINED).filter(|it| it.section(&["schema"]).is_some())
+        {
+            value.report(
+                "`inlined` has no effect without `[database]`".to_owned(),
+                Some("delete this section"),
+            );
         }
         if let Some(value) = root.get("checks") {
             let has_tables = root.get("tables").is_some() || root.get("database").is_some();

@@ -46,6 +46,13 @@ fn table_obstacle(old: &StoredTable, new: &StoredTable) -> Option<String> {
     }
     let lacks = |table: &StoredTable, field: &str| !table.fields().iter().any(|column| column.field == field);
     let dropped = old.fields().iter().find(|column| lacks(new, &column.field));
+    let is_declared = |name: &str| new.fields().iter().any(|column| column.name == name);
+    if let Some(column) = dropped.filter(|column| column.name != column.field && is_declared(&column.name)) {
+        return Some(format!(
+            "it would hide the values of {name}.{0}. Keep `renamed = {{ \"{name}.{0}\" = {1:?} }}` under [database]",
+            column.name, column.field
+        ));
+    }
     let mut added = new.fields().iter().filter(|column| lacks(old, &column.field));
     if let Some((dropped, added)) = dropped.zip(added.clone().next()) {
         return Some(format!(

@@ -27,6 +27,9 @@ use crate::{
     sqlite,
 };
 
+/// The index of a table, and the key of one of its rows.
+type RowName = (usize, String);
+
 /// The fields of a map.
 pub type Fields = BTreeMap<Vec<u8>, Bytes>;
 
@@ -148,7 +151,7 @@ impl Transfer {
     }
 
     /// Returns the table and key of each row, and the names of the other tables.
-    fn load_file(&mut self, file: &Connection) -> Result<(BTreeSet<(usize, String)>, Vec<String>), Refusal> {
+    fn load_file(&mut self, file: &Connection) -> Result<(BTreeSet<RowName>, Vec<String>), Refusal> {
         file.execute_batch("BEGIN")?;
         let listing = "SELECT name FROM pragma_table_list WHERE schema = 'main' AND type IN ('table', 'virtual') AND name NOT GLOB 'sqlite_*'";
         let names: Vec<String> =

@@ -1,5 +1,6 @@
 //! The problems of modules that `numax status` shows.
 
+use numax_api_types::format::counted;
 use numax_api_types::{QueueList, Trouble};
 
 use super::{State, Status, Supervisor};
@@ -14,12 +15,22 @@ impl Supervisor {
         })
     }
 
-    /// The problem of a module whose SQL tables cannot be updated.
+    /// The problem of a module whose SQL tables cannot be updated, or hide stored rows.
     #[must_use]
     pub fn tables_trouble(&self, name: &str) -> Option<Trouble> {
-        self.tables(name)?.database.failure.map(|why| Trouble {
-            what: format!("{name} cannot update its tables, so its queries fail: {why}"),
-            next: "fix the cause; the node keeps retrying".to_owned(),
+        let status = self.tables(name)?.database;
+        if let Some(why) = status.failure {
+            return Some(Trouble {
+                what: format!("{name} cannot update its tables, so its queries fail: {why}"),
+                next: "fix the cause; the node keeps retrying".to_owned(),
+            });
+        }
+        (status.set_aside > 0).then(|| Trouble {
+            what: format!(
+                "{name} has set {} aside for breaking its schema",
+                counted(status.set_aside, "row", "rows")
+            ),
+            next: format!("`numax sql {name} --checks` lists them"),
         })
     }
 }

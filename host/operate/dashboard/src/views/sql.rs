@@ -29,7 +29,7 @@ fn with_tables(modules: &[ModuleFacts]) -> Vec<(&str, &TablesFacts)> {
 pub(super) fn render(modules: &[ModuleFacts]) -> Markup {
     let modules = with_tables(modules);
     if modules.is_empty() {
-        let advice = "Declare a table under `[tables]` in a module's policy, and reload this page.";
+        let advice = "Declare a `[database]` or `[tables]` in a module's policy, and reload this page.";
         return empty("No tables", advice, None);
     }
     html! {

@@ -73,6 +73,11 @@ fn a_change_that_would_hide_or_alter_rows_is_refused() {
         let error = checked.err().map(|error| error.to_string()).unwrap_or_default();
         assert!(error.contains(expected) && error.is_empty() == expected.is_empty(), "{schema}: {error}");
     }
+
+    let renamed = layout(&table("shown TEXT"), "renamed = { 'users.shown' = 'name' }").unwrap();
+    let forgotten = layout(&table("shown TEXT"), "").unwrap();
+    let error = renamed.check_change(&forgotten, &app.replica.reader(), app.folder.path()).unwrap_err();
+    assert!(error.to_string().contains(r#"Keep `renamed = { "users.shown" = "name" }`"#), "{error}");
 }
 
 #[test]
