@@ -245,7 +245,7 @@ fn text(from: &str, name: &str, lang: &str, kind: &str) -> String {
     for line in template.lines() {
         let (line, only) = line.split_once(ONLY).map_or((line, None), |(line, only)| (line, Some(only)));
         if only.is_none_or(|words| words.split(' ').any(applies)) {
-            text.push_str(&line.replace("my-app", name));
+            text.push_str(&line.replace("my-app", name).replace("my_app", &name.replace('-', "_")));
             text.push('\n');
         }
     }

@@ -184,6 +184,13 @@ fn names_and_languages_that_cannot_be_say_what_can() {
 }
 
 #[test]
+fn a_project_with_a_hyphen_gets_a_valid_database_name() {
+    let folder = tempfile::tempdir().unwrap();
+    numax(folder.path(), "new my-shop --lang ts --template sql").expect(0, &[]);
+    numax(folder.path(), "policy validate my-shop/policy.toml").expect(0, &[]);
+}
+
+#[test]
 fn the_doctor_names_what_is_missing_and_how_to_get_it() {
     let folder = tempfile::tempdir().unwrap();
     let nothing = [("PATH", "/nowhere")];
