@@ -115,7 +115,7 @@ async fn median_ms(server: SocketAddr, path: &str) -> Result<f64> {
 async fn fill(server: SocketAddr, rows: usize) -> Result<()> {
     let mut client = Client::connect(server).await?;
     for _ in 0..rows / FILL_ROWS {
-        client.get(&format!("/inserts/{FILL_ROWS}"), None).await?;
+        client.get(&format!("/fill/{FILL_ROWS}"), None).await?;
     }
     Ok(())
 }

@@ -6,6 +6,7 @@
 //! | `/account`, `/debit` | Creates the account, or takes 1 from it |
 //! | `/event`, `/map` | Adds a row to a table that merges, or a map to a declared table |
 //! | `/inserts/COUNT` | Inserts items, with one statement each |
+//! | `/fill/COUNT` | Inserts items with a single statement |
 //! | `/update` | Updates a random item |
 
 use numax::http::{Request, Result};
@@ -32,6 +33,10 @@ fn run(action: &str, count: i64) -> numax::Result<u64> {
         "event" => changes("INSERT INTO events (kind) VALUES ('visit')"),
         "map" => Map(&format!("event:{}", numax::id())).set("kind", "visit").map(|()| 1),
         "inserts" => (0..count).map(|_| changes("INSERT INTO items (stock) VALUES (0)")).sum(),
+        "fill" => {
+            let fill = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT 1 FROM n LIMIT ?) INSERT INTO items (stock) SELECT 0 FROM n";
+            Ok(sql::execute(fill, [count])?.changes)
+        }
         "update" => changes(
             "UPDATE items SET stock = stock + 1 WHERE id = (SELECT abs(random()) % max(id) + 1 FROM items)",
         ),
