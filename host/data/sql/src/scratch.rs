@@ -72,7 +72,7 @@ impl Scratch {
     }
 
     /// Returns the rows that the caller must load for this view, and how many of them the draft has changed since the last call.
-    pub(crate) fn outdated_rows(&mut self, view: &View<'_>) -> (Changes, usize) {
+    pub(crate) fn outdated_rows(&mut self, view: &mut View<'_>) -> (Changes, usize) {
         let tables = &self.shared.tables.all;
         let mut rows = Changes::default();
         view.draft.written_since(&mut self.written, |kind, key, row| rows.add_row(tables, kind, key, row));

@@ -132,10 +132,10 @@ impl LocalBatch {
     /// What a draft has written, in order of kind, key and row. `updates` and `holds` are those of its texts.
     pub(super) fn new(draft: &mut Draft, updates: Vec<(Key, Bytes, Origin)>, holds: Holds) -> Self {
         let mut ops = Vec::with_capacity(draft.usage.ops());
-        for ((kind, key), (up, down)) in std::mem::take(&mut draft.counters) {
+        for ((kind, key), (up, down)) in draft.counters.take() {
             ops.push(LocalOp { kind, key, what: What::Count { up, down } });
         }
-        for ((kind, key), writes) in std::mem::take(&mut draft.values) {
+        for ((kind, key), writes) in draft.values.take() {
             for (name, RowWrite { takes, put, .. }) in writes {
                 ops.push(LocalOp { kind, key: key.clone(), what: What::Row { name, takes, put } });
             }

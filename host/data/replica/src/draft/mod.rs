@@ -22,6 +22,7 @@ mod rich;
 mod rows;
 mod saved;
 mod text;
+mod tracked;
 mod uploads;
 mod usage;
 mod values;
@@ -42,6 +43,7 @@ pub use list::{ListPage, Place};
 pub use page::Page;
 pub use rich::read_content;
 pub use saved::SavedMap;
+use tracked::Tracked;
 use usage::{Cost, Usage};
 pub use written::WriteMark;
 
@@ -83,9 +85,9 @@ pub struct Draft {
     /// See [`Draft::stored_at_last_addition`].
     added_at: Option<usize>,
     /// What counters go up and down by.
-    counters: BTreeMap<(Kind, Key), (u64, u64)>,
+    counters: Tracked<(u64, u64)>,
     /// What was written to all other values but texts.
-    values: BTreeMap<(Kind, Key), Writes>,
+    values: Tracked<Writes>,
     moved: list::Moved,
     texts: BTreeMap<Key, text::HeldText>,
     finished: text::FinishedTexts,
@@ -116,8 +118,8 @@ impl Draft {
             system: false,
             full: false,
             added_at: None,
-            counters: BTreeMap::new(),
-            values: BTreeMap::new(),
+            counters: Tracked::new(),
+            values: Tracked::new(),
             moved: BTreeMap::new(),
             local: BTreeMap::new(),
             uploads: Vec::new(),
@@ -238,8 +240,8 @@ impl Draft {
 
     /// Takes everything back.
     pub fn rollback(&mut self) {
-        self.counters.clear();
-        self.values.clear();
+        self.counters.take();
+        self.values.take();
         self.moved.clear();
         self.drop_texts();
         self.local.clear();

@@ -1,26 +1,18 @@
 //! Which values and rows an open turn has written.
 
-use std::cmp::Ordering;
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use numax_crdt::{Key, Kind, family::HEAD};
 
-use super::{Draft, DraftError, WriterId};
+use super::{Draft, DraftError, WriterId, tracked::Snapshot};
 
 /// What a draft had written at some time. See [`Draft::written_since`]. The default is an empty draft.
 #[derive(Debug, Default)]
 pub struct WriteMark {
     writer: WriterId,
-    counters: Vec<Marked<(u64, u64)>>,
-    rows: Vec<Marked<Option<Bytes>>>,
-}
-
-#[derive(Debug)]
-struct Marked<W> {
-    kind: Kind,
-    key: Key,
-    row: Bytes,
-    write: W,
+    counters: Snapshot<(u64, u64)>,
+    values: Snapshot<BTreeMap<Bytes, Option<Bytes>>>,
 }
 
 impl Draft {
@@ -52,49 +44,36 @@ impl Draft {
 
     /// Passes each row that this draft writes differently than `mark` says, and then updates the mark. That includes rows that
     /// only the mark has. If the mark is from another writer, all rows differ. The row of a counter or register has an empty name.
-    pub fn written_since(&self, mark: &mut WriteMark, mut changed: impl FnMut(Kind, &Key, &[u8])) {
-        static NO_NAME: Bytes = Bytes::new();
+    pub fn written_since(&mut self, mark: &mut WriteMark, mut changed: impl FnMut(Kind, &Key, &[u8])) {
         let is_same_writer = std::mem::replace(&mut mark.writer, self.writer) == self.writer;
-        let counters = self.counters.iter().map(|((kind, key), count)| (*kind, key, &NO_NAME, count));
-        update(&mut mark.counters, counters, |a, b| is_same_writer && a == b, &mut changed);
+        for name in self.counters.outdated(&mut mark.counters) {
+            let old = mark.counters.writes.remove(&name);
+            let new = self.counters.get(&name).copied();
+            if old != new || !is_same_writer {
+                changed(name.0, &name.1, &[]);
+            }
+            mark.counters.writes.extend(new.map(|count| (name, count)));
+        }
 
-        let rows = self.values.iter().flat_map(|((kind, key), writes)| {
-            writes.iter().map(move |(row, write)| (*kind, key, row, &write.put))
-        });
         // The mark keeps its values alive, so an equal address means equal bytes. Comparing the bytes would take far longer.
         let address = |put: &Option<Bytes>| put.as_deref().map(<[u8]>::as_ptr_range);
-        update(&mut mark.rows, rows, |a, b| is_same_writer && address(a) == address(b), &mut changed);
-    }
-}
-
-/// Makes `marked` equal to `current`, and reports the differences. Both are sorted.
-fn update<'a, W: Clone + 'a>(
-    marked: &mut Vec<Marked<W>>,
-    current: impl Iterator<Item = (Kind, &'a Key, &'a Bytes, &'a W)>,
-    is_same: impl Fn(&W, &W) -> bool,
-    changed: &mut impl FnMut(Kind, &Key, &[u8]),
-) {
-    let capacity = marked.len() + 16;
-    let mut before = std::mem::replace(marked, Vec::with_capacity(capacity)).into_iter();
-    for (kind, key, row, write) in current {
-        let mut unchanged = None;
-        while let Some(old) = before.as_slice().first() {
-            match (old.kind, &old.key, &old.row).cmp(&(kind, key, row)) {
-                Ordering::Less => changed(old.kind, &old.key, &old.row),
-                Ordering::Equal => {
-                    unchanged = before.next().filter(|old| is_same(&old.write, write));
-                    break;
-                }
-                Ordering::Greater => break,
+        for name in self.values.outdated(&mut mark.values) {
+            let (kind, key) = &name;
+            let new = self.writes(*kind, key);
+            let mut marked = mark.values.writes.remove(&name).unwrap_or_default();
+            for (row, _) in marked.extract_if(.., |row, _| !new.contains_key(row)) {
+                changed(*kind, key, &row);
             }
-            before.next();
+            for (row, write) in new {
+                if !(is_same_writer && marked.get(row).is_some_and(|old| address(old) == address(&write.put)))
+                {
+                    changed(*kind, key, row);
+                    marked.insert(row.clone(), write.put.clone());
+                }
+            }
+            if !marked.is_empty() {
+                mark.values.writes.insert(name, marked);
+            }
         }
-        marked.push(unchanged.unwrap_or_else(|| {
-            changed(kind, key, row);
-            Marked { kind, key: key.clone(), row: row.clone(), write: write.clone() }
-        }));
-    }
-    for old in before {
-        changed(old.kind, &old.key, &old.row);
     }
 }
