@@ -63,6 +63,15 @@ pub const MAX_TEXT_CLOCK: u32 = (1 << 31) - 2;
 /// Keys that begin so belong to the system; guests cannot write them.
 pub const RESERVED_PREFIX: &str = "__nx/";
 
+/// What the keys of every SQL database begin with.
+pub const DATABASE_PREFIX: &str = "sql:";
+
+/// In the map `sql:NAME`, the field of a table's greatest id begins with this.
+pub const ID_COUNTER_PREFIX: &str = "id:";
+
+/// In that map, the field of a node's slot for ids begins with this.
+pub const ID_SLOT_PREFIX: &str = "slot:";
+
 /// Something is larger than it may be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{what} too large: {size}, the limit is {limit}")]

@@ -15,7 +15,7 @@ use crate::toml_reader::{Section, Value};
 use crate::toml_report::{Issue, TomlError};
 
 /// What the keys of all databases begin with.
-pub const PREFIX: &str = "sql:";
+pub const PREFIX: &str = numax_crdt::limits::DATABASE_PREFIX;
 
 /// Entries of `merge`, of `renamed` and of `search`.
 pub(crate) const MAX_ENTRIES: usize = 1000;

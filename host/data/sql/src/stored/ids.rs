@@ -11,6 +11,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use numax_crdt::limits::{ID_COUNTER_PREFIX, ID_SLOT_PREFIX};
 use numax_crdt::{Key, NodeId};
 use numax_policy::database::Database;
 use numax_replica::{Draft, DraftError};
@@ -62,7 +63,7 @@ pub(super) fn map_of(database: &Database) -> Key {
 
 /// The field that holds the greatest id of a table.
 pub fn counter_field(table: &str) -> String {
-    format!("id:{table}")
+    format!("{ID_COUNTER_PREFIX}{table}")
 }
 
 pub(super) fn counter(draft: &mut Draft, map: &Key, table: &str) -> Result<i64, DraftError> {
@@ -74,7 +75,9 @@ pub(super) fn counter(draft: &mut Draft, map: &Key, table: &str) -> Result<i64, 
 
 /// All slots, in the order in which a node tries them.
 fn slots(node: NodeId) -> impl Iterator<Item = (u8, String)> {
-    (0..SLOTS).map(move |step| (node.0[0] % SLOTS + step) % SLOTS).map(|slot| (slot, format!("slot:{slot}")))
+    (0..SLOTS)
+        .map(move |step| (node.0[0] % SLOTS + step) % SLOTS)
+        .map(|slot| (slot, format!("{ID_SLOT_PREFIX}{slot}")))
 }
 
 fn owner(node: NodeId) -> bytes::Bytes {
