@@ -173,4 +173,9 @@ pub trait Backend: Send + Sync + 'static {
     fn peers(&self) -> Vec<PeerView> {
         self.bus().peers()
     }
+
+    /// The node's number, if one process creates and numbers all nodes. Such a node needs no majority to get a slot for ids.
+    fn ordinal(&self) -> Option<u8> {
+        None
+    }
 }

@@ -19,7 +19,6 @@ use crate::session::NodeState;
 use numax_limits::{Capacity, CpuMeter, Pools, Role};
 use numax_policy::{Capability, Policy};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 /// The pools of a node. Its guests' own memory is in their process, so only turns count.
@@ -35,10 +34,7 @@ pub struct Sessions {
 impl Sessions {
     /// The sessions of the node behind this backend.
     pub fn new(backend: Arc<dyn Backend>) -> Sessions {
-        static NODES: AtomicU8 = AtomicU8::new(0);
         let node = NodeState::new(Pools::new(CAPACITY, &[]));
-        // A real node reserves its slot when the module starts. A test node may never have a majority.
-        node.given_slot.get_or_init(|| NODES.fetch_add(1, Ordering::Relaxed) % numax_sql::SLOTS);
         Sessions { backend, node, call_cpu: EngineConfig::default().call_cpu }
     }
 

@@ -9,7 +9,7 @@ use numax_runtime::{Backend, Bus, ClusterHold, Confirmation, LockRefusal, LockRe
 use parking_lot::Mutex;
 use std::future::poll_fn;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering::Relaxed};
 use std::task::Poll;
 use std::time::Instant;
 
@@ -25,10 +25,13 @@ pub(crate) struct Shared {
     pub(crate) must_time_out: AtomicBool,
     /// Counts the sessions of locks.
     sessions: AtomicU64,
+    /// Counts the nodes, and wraps around.
+    pub(crate) nodes: AtomicU8,
 }
 
 pub(crate) struct TestBackend {
     pub(crate) node: Id,
+    pub(crate) ordinal: u8,
     pub(crate) replica: Replica,
     pub(crate) bus: Bus,
     pub(crate) shared: Arc<Shared>,
@@ -36,6 +39,10 @@ pub(crate) struct TestBackend {
 
 #[async_trait::async_trait]
 impl Backend for TestBackend {
+    fn ordinal(&self) -> Option<u8> {
+        Some(self.ordinal)
+    }
+
     async fn replica(&self) -> Result<Replica, String> {
         Ok(self.replica.clone())
     }

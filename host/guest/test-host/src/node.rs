@@ -16,6 +16,7 @@ use numax_store::{MemDisk, MemGenerations};
 use serde_json::{Value, json};
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use tokio::sync::broadcast::{Receiver, error::TryRecvError};
 
 pub(crate) struct Node {
@@ -40,7 +41,9 @@ impl Node {
         let clock = Clock::default();
         let replica = open_replica(number, clock.clone())?;
         let bus = Bus::default();
-        let backend = TestBackend { node: number, replica: replica.clone(), bus: bus.clone(), shared };
+        let ordinal = shared.nodes.fetch_add(1, Ordering::Relaxed);
+        let backend =
+            TestBackend { node: number, ordinal, replica: replica.clone(), bus: bus.clone(), shared };
         Ok(Node {
             number,
             events: Events::new(replica.clone(), &bus),

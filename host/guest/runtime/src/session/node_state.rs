@@ -7,15 +7,13 @@ use crate::tables::Databases;
 use numax_expiry::OpenIncrements;
 use numax_limits::Pools;
 use numax_sql::IdClock;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 pub(crate) struct NodeState {
     pub(crate) pools: Arc<Pools>,
     pub(crate) databases: Databases,
     pub(super) database_locks: LocalLocks,
     pub(super) id_clock: IdClock,
-    /// The slot for ids of a test node, which reserves none.
-    pub(crate) given_slot: OnceLock<u8>,
     pub(super) rows: Arc<AllRows>,
     pub(super) waits: Waits,
     pub(super) increments: Arc<OpenIncrements>,
@@ -28,7 +26,6 @@ impl NodeState {
             databases: Databases::default(),
             database_locks: LocalLocks::default(),
             id_clock: IdClock::default(),
-            given_slot: OnceLock::new(),
             rows: Arc::default(),
             waits: Waits::default(),
             increments: Arc::default(),

@@ -148,8 +148,8 @@ impl Session {
 
     /// The node's slot for ids in tables that merge. Taking one needs the database's lock, once for each node.
     pub(crate) async fn id_slot(&mut self) -> Result<u8, SessionError> {
-        if let Some(slot) = self.node.given_slot.get() {
-            return Ok(*slot);
+        if let Some(ordinal) = self.backend.ordinal() {
+            return Ok(ordinal % numax_sql::SLOTS);
         }
         let grant = self.grant.clone();
         let database: &Database = grant.policy().database().ok_or_else(Error::no_database)?;
