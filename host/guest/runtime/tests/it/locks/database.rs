@@ -163,6 +163,45 @@ async fn only_a_turn_with_the_lock_sees_an_undecided_write() {
 }
 
 #[tokio::test]
+async fn a_turn_that_waits_for_an_undecided_document_blocks_no_statement() {
+    let (server, cluster, _node) = shop("database-document").await;
+    cluster.set(|state| state.delays_confirmations = true);
+    let first = start(&server, &target(&format!("{READ};{WRITE};edit=page")));
+    cluster.seen("finish+batch writes", 1).await;
+    let second = start(&server, &target("db=INSERT INTO visits (n) VALUES (1);print=editing;edit=page"));
+    logged("database-document", "editing").await;
+    assert_eq!(run(&server, "db=INSERT INTO visits (n) VALUES (2);db=SELECT sum(n) FROM visits").await, "2");
+    cluster.set(|state| state.delays_confirmations = false);
+    assert_eq!([finish(first).await.status(), finish(second).await.status()], [200, 200]);
+    assert_eq!(run(&server, "db=SELECT sum(n) FROM visits;text=page").await, "3|xx");
+}
+
+#[tokio::test]
+async fn a_turn_stores_what_it_saw_before_it_took_another_lock() {
+    let (server, _cluster, node) = shop("database-copy").await;
+    let total = "db=SELECT sum(n) FROM stock WHERE name = 'copy'";
+    let copy = "db=INSERT INTO stock (name, n) SELECT 'copy', n FROM stock";
+    let first = start(&server, &target(&format!("{copy};{total};print=waiting;until=go;once=k")));
+    logged("database-copy", "waiting").await;
+    let second = start(&server, &target("print=changing;db=UPDATE stock SET n = 99 WHERE id = 1"));
+    logged("database-copy", "changing").await;
+    increment(&node, "go").await;
+    assert_eq!([finish(first).await.text(), finish(second).await.text()], ["10|true", ""]);
+    assert_eq!(run(&server, &format!("{total};{READ}")).await, "10|99");
+}
+
+#[tokio::test]
+async fn rows_commit_under_the_databases_lock_after_another_lock_has_failed() {
+    let (server, cluster, _node) = shop("database-refused").await;
+    cluster.set(|state| state.refused = Some("a"));
+    let said = run(&server, &format!("{READ};{WRITE};lock=a")).await;
+    assert!(said.starts_with("10|unavailable"), "{said}");
+    let events = cluster.take();
+    assert_eq!(events.iter().filter(|event| *event == "share writes").count(), 1, "{events:?}");
+    assert!(events.iter().any(|event| event == "finish+batch writes"), "{events:?}");
+}
+
+#[tokio::test]
 async fn transactions_and_savepoints_are_parts_of_the_turn() {
     let (server, _cluster, _node) = shop("database-savepoints").await;
     let add = "db=UPDATE stock SET n = n + 1";

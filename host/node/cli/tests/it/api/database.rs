@@ -20,7 +20,7 @@ pub(crate) fn write_shop(site: &Site, schema: &str) {
     site.write("schema.sql", schema);
 }
 
-fn request(address: &str, steps: &str) -> (u16, String) {
+pub(super) fn request(address: &str, steps: &str) -> (u16, String) {
     let reply =
         send(address, &format!("GET /200?{} HTTP/1.0\r\nhost: test\r\n\r\n", steps.replace(' ', "~")), &[]);
     (reply.status, reply.body)

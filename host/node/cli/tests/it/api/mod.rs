@@ -10,6 +10,7 @@ mod curl;
 #[cfg(feature = "dashboard")]
 mod dashboard;
 pub(crate) mod database;
+mod database_serial;
 mod deploy;
 mod extended;
 mod failed_log;
