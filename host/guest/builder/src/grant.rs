@@ -38,8 +38,9 @@ pub fn add<'a>(policy: &str, lines: impl IntoIterator<Item = &'a str>) -> Result
         }
     }
     // The check does not need the schema of a database.
-    let has_schema = DeTable::parse(&text).is_ok_and(|root| root.get_ref().get("inlined").is_some());
-    let whole = if has_schema { text.clone() } else { format!("{text}\n[inlined]\nschema = \"\"\n") };
+    let has = |section| DeTable::parse(&text).is_ok_and(|root| root.get_ref().get(section).is_some());
+    let lacks_schema = has("database") && !has("inlined");
+    let whole = if lacks_schema { format!("{text}\n[inlined]\nschema = \"\"\n") } else { text.clone() };
     match Policy::parse(&whole, "policy.toml") {
         Ok(_) => Ok(text),
         Err(error) => Err(error.to_string()),
