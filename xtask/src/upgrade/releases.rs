@@ -42,6 +42,7 @@ pub fn run([old, new]: [&Path; 2], home: &Path) -> Result<()> {
 
     first.stop()?;
     start(&mut first, new)?;
+    await_link(&first)?;
     deploy(&first, 2)?;
     serve([&first, &second], 2)?;
 
@@ -61,6 +62,7 @@ pub fn run([old, new]: [&Path; 2], home: &Path) -> Result<()> {
     // Release 4 exists only as pieces.
     second.stop()?;
     start(&mut second, old)?;
+    await_link(&first)?;
     roll_back(&first, "4")?;
     serve([&first, &second], 4)?;
     eprintln!("   old and new nodes followed each other's releases and rollbacks");
@@ -76,6 +78,14 @@ fn start(node: &mut Node, program: &Path) -> Result<()> {
     node.numax = program.into();
     node.start()?;
     node.until("it is ready", AGREE, || Ok(node.command(&["status"]).is_ok_and(|it| it.contains("is ready"))))
+}
+
+/// A node learns that its peer needs whole files only once they are linked.
+fn await_link(node: &Node) -> Result<()> {
+    node.until("it has a link", AGREE, || {
+        let peers = node.json(&["peers"])?;
+        Ok(peers.as_array().into_iter().flatten().any(|peer| peer["transport"].is_string()))
+    })
 }
 
 fn serve(nodes: [&Node; 2], version: u32) -> Result<()> {

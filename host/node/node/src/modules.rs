@@ -168,6 +168,10 @@ impl Host for Node {
         unavailable
     }
 
+    fn is_asking_about_pieces(&self) -> bool {
+        self.inspector().is_some_and(|inspector| inspector.is_asking_about_pieces())
+    }
+
     fn has_peer_without_pieces(&self) -> bool {
         self.inspector().is_some_and(|inspector| inspector.has_peer_without_pieces())
     }

@@ -138,6 +138,8 @@ struct State {
     next_recheck: Option<Instant>,
     /// The peers whose numax did not know [`Request::ReadsPieces`] on their last link.
     without_pieces: BTreeSet<NodeId>,
+    /// The peers whose reply to that request is still missing.
+    asked_about_pieces: BTreeSet<NodeId>,
 }
 
 fn is_within(time: Option<Instant>, limit: Duration) -> bool {

@@ -18,21 +18,29 @@ impl Inspector {
         !peers.is_empty() && !peers.is_disjoint(&self.linked())
     }
 
+    /// Whether a linked peer has not yet said if it reads pieces.
+    pub fn is_asking_about_pieces(&self) -> bool {
+        let peers = self.state.lock().asked_about_pieces.clone();
+        !peers.is_disjoint(&self.linked())
+    }
+
     /// Asks the peer of a new link. It may have been upgraded or rolled back since its last one.
     pub(crate) fn ask_about_pieces(self: &Arc<Self>, peer: NodeId) {
         self.state.lock().without_pieces.remove(&peer);
+        self.state.lock().asked_about_pieces.insert(peer);
         let this = self.clone();
         numax_tasks::spawn(async move {
             for timeout in TIMEOUTS_MS.map(Duration::from_millis) {
                 match this.calls.call::<()>(peer, Request::ReadsPieces, timeout).await {
-                    Ok(()) => return,
+                    Ok(()) => break,
                     Err(reason) if reason == UNKNOWN_REQUEST => {
                         this.state.lock().without_pieces.insert(peer);
-                        return;
+                        break;
                     }
                     Err(_) => {}
                 }
             }
+            this.state.lock().asked_about_pieces.remove(&peer);
         });
     }
 }

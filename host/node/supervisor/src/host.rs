@@ -54,6 +54,9 @@ pub trait Host: Backend {
     /// Whether a linked peer runs a numax that reads the files of releases only if they are stored whole.
     fn has_peer_without_pieces(&self) -> bool;
 
+    /// Whether a linked peer has not yet said if it reads pieces.
+    fn is_asking_about_pieces(&self) -> bool;
+
     /// A module's recent requests per second, and its share of a core.
     fn rates_of(&self, module: &str) -> (f64, f64);
 }

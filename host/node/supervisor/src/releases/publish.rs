@@ -53,7 +53,7 @@ impl Releases {
         let change = self.begin_publishing(&catalog, &release).await?;
         let replica = self.release_replica().await?;
         let mode = if dry_run { UploadMode::DryRun } else { UploadMode::Activate };
-        let attempt = Attempt { catalog, release, replica, layout: self.layout(), mode, checks };
+        let attempt = Attempt { catalog, release, replica, layout: self.await_layout().await, mode, checks };
         let Some(content) = attempt.release.content() else {
             return self.run_canary(change, &attempt, None).await;
         };

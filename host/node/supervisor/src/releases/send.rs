@@ -16,6 +16,9 @@ use super::Releases;
 /// How often a transfer checks that it is still wanted.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
+/// How long a deployment waits for a new peer to say whether it reads pieces.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// What a transfer has written so far.
 #[derive(Default)]
 pub(super) struct Sent {
@@ -81,6 +84,18 @@ impl Releases {
     /// The layout that all linked peers can read.
     pub(super) fn layout(&self) -> Layout {
         if self.host().has_peer_without_pieces() { Layout::Whole } else { Layout::Pieces }
+    }
+
+    /// The same, once the peers of new links have had time to say what they read.
+    pub(super) async fn await_layout(&self) -> Layout {
+        let answered = async {
+            while self.host().is_asking_about_pieces() {
+                tokio::time::sleep(CHECK_INTERVAL).await;
+            }
+        };
+        // If a peer stays silent and cannot read pieces, the repair stores the release whole.
+        let _ = tokio::time::timeout(ANSWER_TIMEOUT, answered).await;
+        self.layout()
     }
 
     /// Stores files of a release, and returns when the reachable peers have them. The caller then publishes or abandons it.
