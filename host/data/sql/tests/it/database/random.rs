@@ -94,7 +94,21 @@ fn dump(database: &Database) -> [String; 5] {
     TABLES.map(|table| select(database, &format!("SELECT * FROM {table} ORDER BY 1, 2")))
 }
 
+/// A rebuild could keep the same orphans, so this looks for them too.
 fn assert_equals_rebuild(app: &App, name: &str) {
+    let references = [
+        ("seats", "user", "users"),
+        ("notes", "user", "users"),
+        ("notes", "up", "notes"),
+        ("likes", "user", "users"),
+        ("likes", "note", "notes"),
+    ];
+    for (child, column, parent) in references {
+        let orphans = format!(
+            "SELECT * FROM {child} WHERE {column} NOT NULL AND {column} NOT IN (SELECT id FROM {parent})"
+        );
+        assert_eq!(app.select(&orphans), "", "{name}: orphans in {child}");
+    }
     let rebuilt = app.rebuild(name);
     assert_eq!(
         (dump(&app.database), set_aside(&app.database)),
