@@ -1,0 +1,99 @@
+// Puts the optimistic changes on top of a mirror.
+
+import type { Change, Key, Row, Snapshot, Value } from './api.ts';
+import { type Mirror, keyText, valueId } from './mirror.ts';
+import type { Write } from './writes.ts';
+
+interface Edit {
+  change: Change;
+  write: Write;
+  isIncluded: boolean;
+}
+
+/** How the rows of a query, or of the followed values, are identified. */
+interface Identity {
+  ofRow(row: Row): string;
+  ofKey(key: Key, change: Change): string;
+}
+
+type View = Pick<Snapshot, 'rows' | 'results' | 'values' | 'waiting'>;
+
+export const isIncluded = (mirror: Mirror, write: Write): boolean =>
+  write.state === 'confirmed' && (!write.batch || mirror.included.has(write.batch));
+
+export function view(feed: string, mirror: Mirror, writes: Write[]): View {
+  const edits = writes
+    .filter((write) => write.state !== 'rejected')
+    .flatMap((write) => write.changes.map((change) => ({ change, write, isIncluded: isIncluded(mirror, write) })))
+    .filter(({ change }) => change.feed === feed);
+  const waiting = new Set<object>();
+
+  const queryEdits = edits.filter(({ change }) => !change.isValue);
+  const count = queryEdits.reduce((most, { change }) => Math.max(most, (change.query ?? 0) + 1), mirror.results.length);
+  const results = Array.from({ length: count }, (_, query) => {
+    const own = queryEdits.filter(({ change }) => (change.query ?? 0) === query);
+    const { rows = [], key = own.find(({ change }) => change.key)?.change.key ?? 'id' } = mirror.results[query] ?? {};
+    let unnamed = 0;
+    // Rows without the column are all different.
+    const ofRow = (row: Row) => keyText(row[key]) ?? `#${unnamed++}`;
+    return overlay(rows, own, { ofRow, ofKey: keyText }, waiting);
+  });
+
+  const sorted = [...mirror.values.values()].sort(compareValues);
+  const valueEdits = edits.filter(({ change }) => change.isValue);
+  const identity: Identity = { ofRow: valueId, ofKey: (field, { row }) => valueId({ ...row, field }) };
+  const values = overlay(sorted, valueEdits, identity, waiting) as Value[];
+  return { rows: results[0] ?? [], results, values, waiting };
+}
+
+function compareValues(a: Value, b: Value): number {
+  for (const name of ['key', 'family', 'position', 'field'] as const) {
+    const left = a[name] ?? '';
+    const right = b[name] ?? '';
+    if (left < right) return -1;
+    if (left > right) return 1;
+  }
+  return 0;
+}
+
+function overlay(base: Row[], edits: Edit[], identity: Identity, waiting: Set<object>): Row[] {
+  const start = edits.findIndex((edit) => !edit.isIncluded);
+  if (start < 0) return base;
+  let rows = new Map<string, Row>();
+  for (const row of base) {
+    const id = identity.ofRow(row);
+    // A query without a key may repeat a value, and must lose no row.
+    rows.set(rows.has(id) ? `${id}#${rows.size}` : id, row);
+  }
+  const touched = new Set<string>();
+  for (const { change, write, isIncluded } of edits.slice(start)) {
+    const id = change.row ? identity.ofRow(change.row) : identity.ofKey(change.removed as Key, change);
+    // A node can have a later write without an earlier one. The later change is then repeated, so that it still wins.
+    if (isIncluded && !touched.has(id)) continue;
+    touched.add(id);
+    if (change.action === 'remove') {
+      rows.delete(id);
+    } else if (change.action === 'put' || rows.has(id)) {
+      const row = { ...rows.get(id), ...change.row };
+      if (write.state === 'waiting') waiting.add(row);
+      rows.set(id, row);
+      rows = place(rows, id, change, identity);
+    }
+  }
+  return [...rows.values()];
+}
+
+function place(rows: Map<string, Row>, id: string, change: Change, identity: Identity): Map<string, Row> {
+  const neighbour = change.before ?? change.behind;
+  if (neighbour === undefined && !change.first) return rows;
+  const entries = [...rows].filter(([other]) => other !== id);
+  let index = 0;
+  if (neighbour !== undefined) {
+    const wanted = identity.ofKey(neighbour, change);
+    index = entries.findIndex(([other]) => other === wanted);
+    if (index < 0) return rows;
+    if (change.before === undefined) index += 1;
+  }
+  entries.splice(index, 0, [id, rows.get(id) as Row]);
+  return new Map(entries);
+}

@@ -1,0 +1,178 @@
+// The stored requests, and this tab's copy of them.
+//
+// A confirmed write stays for a while, without its body. A feed that reconnects asks its node for these writes, and
+// shows their changes until the node has them.
+
+import type { Change, QueuedRequest, Reply } from './api.ts';
+import { Database } from './database.ts';
+import { type Outgoing, noReply } from './http.ts';
+import { Listeners } from './observable.ts';
+
+const DAY_MS = 86_400_000;
+/** Every new connection asks for each of these writes, so the number is a trade between its cost and the lag that is hidden. */
+const MAX_CONFIRMED = 500;
+/** A write that no feed ever includes, because its node was lost, is shown for this long. */
+const MAX_UNSEEN_MS = 7 * DAY_MS;
+
+export interface Write extends QueuedRequest, Outgoing {
+  /** The primary key, which the database assigns. */
+  order: number;
+  state: 'waiting' | 'confirmed' | 'rejected';
+  changes: Change[];
+  /** The time of the first attempt that may have had an effect. */
+  sentAt?: number;
+  retryAt?: number;
+  confirmedAt?: number;
+  batch?: string;
+}
+
+/** Tells other tabs that a write has changed. A confirmed write's reply is passed on, and never stored. */
+export interface Notice {
+  order: number;
+  id: string;
+  reply?: Reply;
+}
+
+export class Writes {
+  readonly database: Database;
+  readonly changed = new Listeners<void>();
+  #byOrder = new Map<number, Write>();
+  /** Updates that a full store has refused. They replace the stored records in this tab, so that the outbox can drain. */
+  #unsaved = new Map<number, Write>();
+  #awaited = new Map<string, (reply: Reply) => void>();
+  #announce: (notice: Notice) => void;
+
+  constructor(name: string, announce: (notice: Notice) => void) {
+    this.database = new Database(name, () => this.#byOrder.values());
+    this.#announce = announce;
+  }
+
+  /** All writes, oldest first. */
+  all(): Write[] {
+    return [...this.#byOrder.values()].sort((a, b) => a.order - b.order);
+  }
+
+  inState(state: Write['state']): Write[] {
+    return this.all().filter((write) => write.state === state);
+  }
+
+  async load(): Promise<void> {
+    const stored: Write[] = await this.database.run('writes', 'readonly', (store) => store.getAll());
+    this.#byOrder = new Map([...stored.map((write) => [write.order, write] as const), ...this.#unsaved]);
+    this.changed.emit();
+  }
+
+  /** Takes over what another tab has changed. */
+  async refresh(notice: Notice): Promise<void> {
+    const write = await this.database.run('writes', 'readonly', (store) => store.get(notice.order));
+    this.#unsaved.delete(notice.order);
+    this.#apply(notice, write);
+  }
+
+  /** The final reply to a request. */
+  response(id: string): Promise<Reply> {
+    return new Promise((resolve) => this.#awaited.set(id, resolve));
+  }
+
+  /** Stores a write after all others. `replaced` is removed in the same transaction. */
+  async add(write: Omit<Write, 'order'>, replaced?: Write): Promise<void> {
+    const insert = () =>
+      this.database.run('writes', 'readwrite', (store) => {
+        if (replaced) store.delete(replaced.order);
+        return store.add(write);
+      });
+    const key = await insert().catch(async (error) => {
+      if (error?.name !== 'QuotaExceededError') throw error;
+      // A node has the rows too, but only this browser has the request.
+      await this.database.run('feeds', 'readwrite', (store) => store.clear());
+      return insert();
+    });
+    const order = key as number;
+    if (replaced) this.#forget(replaced);
+    this.#publish({ order, id: write.id }, { ...write, order });
+  }
+
+  /** The next request to send. It comes from the database, because another tab's notice may be on its way. */
+  async next(): Promise<Write | undefined> {
+    const count = this.#unsaved.size + 1;
+    const stored: Write[] = await this.database.run('writes', 'readonly', (store) => store.index('state').getAll('waiting', count));
+    return stored.map((write) => this.#unsaved.get(write.order) ?? write).find((write) => write.state === 'waiting');
+  }
+
+  /** The batch of the latest confirmed write. */
+  async lastBatch(): Promise<string | undefined> {
+    const cursor = await this.database.run('writes', 'readonly', (store) => store.index('state').openCursor('confirmed', 'prev'));
+    const known = this.inState('confirmed').pop();
+    return (known && known.order > (cursor?.value.order ?? 0) ? known : cursor?.value)?.batch;
+  }
+
+  /** Replaces a waiting write. Returns false if it has been discarded or finished meanwhile. */
+  async update(write: Write, reply?: Reply): Promise<boolean> {
+    const { order, id } = write;
+    try {
+      const before: Write | undefined = await this.database.run('writes', 'readwrite', (store) => {
+        const request = store.get(order);
+        request.onsuccess = () => request.result?.state === 'waiting' && store.put(write);
+        return request;
+      });
+      if (before?.state !== 'waiting') {
+        await this.refresh({ order, id });
+        return false;
+      }
+      this.#unsaved.delete(order);
+      this.#publish({ order, id, reply }, write);
+    } catch {
+      this.#unsaved.set(order, write);
+      this.#apply({ order, id, reply }, write);
+      if (write.state === 'confirmed') {
+        // A repeat after a reload could undo a later request.
+        await this.database.run('writes', 'readwrite', (store) => store.delete(order));
+        this.#announce({ order, id, reply });
+      }
+    }
+    return true;
+  }
+
+  discard(write: Write): Promise<void> {
+    return this.#delete([write], noReply('The request was discarded.'));
+  }
+
+  /** Deletes old confirmed writes. `isSeen` says whether the feeds that a write changes have included it. */
+  async prune(isSeen: (write: Write) => boolean): Promise<void> {
+    const confirmed = this.inState('confirmed').reverse();
+    const old = confirmed.filter((write, index) => {
+      const age = Date.now() - (write.confirmedAt ?? 0);
+      return age > MAX_UNSEEN_MS || ((index >= MAX_CONFIRMED || age > DAY_MS) && isSeen(write));
+    });
+    await this.#delete(old);
+  }
+
+  forgetConfirmed(): Promise<void> {
+    return this.#delete(this.inState('confirmed'));
+  }
+
+  async #delete(writes: Write[], reply?: Reply): Promise<void> {
+    if (!writes.length) return;
+    await this.database.run('writes', 'readwrite', (store) => writes.map((write) => store.delete(write.order))[0]);
+    for (const write of writes) this.#forget(write, reply);
+  }
+
+  #forget({ order, id }: Write, reply?: Reply): void {
+    this.#unsaved.delete(order);
+    this.#publish({ order, id, reply });
+  }
+
+  #publish(notice: Notice, write?: Write): void {
+    this.#apply(notice, write);
+    this.#announce(notice);
+  }
+
+  #apply({ order, id, reply }: Notice, write?: Write): void {
+    if (write) this.#byOrder.set(order, write);
+    else this.#byOrder.delete(order);
+    this.changed.emit();
+    if (!reply) return;
+    this.#awaited.get(id)?.(reply);
+    this.#awaited.delete(id);
+  }
+}
