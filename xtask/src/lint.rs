@@ -112,6 +112,8 @@ impl Lint<'_> {
                 "paths": {
                     "@numax/sdk": [shell::root().join("sdk-js/src/index.d.ts")],
                     "@numax/sdk/better-auth": [shell::root().join("sdk-js/src/better-auth.d.ts")],
+                    "@numax/client": [shell::root().join("sdk-js/client/dist/client.d.ts")],
+                    "/_numax/client.js": [shell::root().join("sdk-js/client/dist/client.d.ts")],
                     "better-auth": [packages.join("better-auth/dist/index.d.mts")],
                     "better-auth/minimal": [packages.join("better-auth/dist/auth/minimal.d.mts")],
                     "better-auth/*": [packages.join("better-auth/dist/*/index.d.mts")],

@@ -9,6 +9,9 @@ use std::{env, fs, io};
 const GENERATED: [&str; 4] = ["target", "node_modules", "__pycache__", "Cargo.lock"];
 /// What only the development of an SDK needs, in its top folder. Deeper folders with these names are source.
 const DEVELOPMENT: [&str; 4] = ["test", "tests", "tools", "pyproject.toml"];
+/// The browser client is a package in the JavaScript SDK's folder. A project needs only its built files.
+const CLIENT: &str = "client";
+const CLIENT_DEVELOPMENT: [&str; 3] = ["client/src", "client/tools", "client/tsconfig.json"];
 
 fn main() -> io::Result<()> {
     // Relative to the crate, where this runs: a target folder that is moved must not name the checkout that it came from.
@@ -18,6 +21,7 @@ fn main() -> io::Result<()> {
         held(&language.to_uppercase(), &folder, |path| {
             !path.split('/').any(|name| GENERATED.contains(&name))
                 && !DEVELOPMENT.contains(&path)
+                && !CLIENT_DEVELOPMENT.contains(&path)
                 && !path.ends_with("_test.go")
         })
     });
@@ -34,7 +38,11 @@ fn held(constant: &str, folder: &Path, wanted: fn(&str) -> bool) -> io::Result<S
     // Cargo scans a watched folder with all that is in it. An SDK's top folder also has its tests and what tools make.
     let watched: BTreeSet<&str> = match constant {
         "GO" | "TEMPLATES" => [""].into(),
-        _ => files.iter().filter_map(|name| Some(name.split_once('/')?.0)).collect(),
+        _ => files
+            .iter()
+            .filter_map(|name| Some(name.split_once('/')?.0))
+            .filter(|top| *top != CLIENT)
+            .collect(),
     };
     for subfolder in watched {
         println!("cargo::rerun-if-changed={}", folder.join(subfolder).display());

@@ -1,4 +1,4 @@
-// @numax/client, Apache-2.0. Generated from sdk-js/client/src (1208696a1d37364d). Do not edit.
+// @numax/client, Apache-2.0. Generated from sdk-js/client/src (45d22527d19d42d4). Do not edit.
 /** Opens the app's store in this browser, and starts to send the requests that wait there. It needs no network. */
 export declare function connect(options: Options): Promise<Client>;
 /** Sends a request once, without a client, for example to sign in. A failure of the network gives the status 0. */

@@ -109,9 +109,10 @@ export class BrowserClient implements Client {
     const outgoing = prepare(method, url, body);
     if (!this.#isActive) return { ok: false, status: 401, text: 'You are signed out.' };
     const id = randomId();
-    const { reply, batch } = await this.#attempt(outgoing, id, await this.#writes.lastBatch().catch(() => undefined));
-    if (reply.ok && batch) await this.#writes.add(confirmed({ id, changes: [] }, batch)).catch(ignore);
-    return reply;
+    const lastBatch = await this.#writes.lastBatch().catch(() => undefined);
+    const result = await this.#attempt(outgoing, id, lastBatch);
+    if (result.reply.ok && result.batch) await this.#writes.add(confirmed({ id, changes: [] }, result)).catch(ignore);
+    return result.reply;
   }
 
   resume(): void {

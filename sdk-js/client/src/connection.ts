@@ -7,13 +7,22 @@ import { type FeedEvent, applyEvent, emptyMirror } from './mirror.ts';
 const HANDSHAKE_MS = 10_000;
 /** The node sends an event at least every 15 s, so this allows for one that is late. */
 const SILENCE_MS = 35_000;
+/** A whole result is one message, and a browser shows nothing until it is complete. A slow link needs more time for it. */
+const MAX_LOADING_MS = 16 * SILENCE_MS;
 /** How long the previous rows stay while the node lacks earlier writes. A node that is cut off may never get them. */
 const CATCH_UP_MS = 5000;
 /** The node lets 100 names wait. Earlier writes leave room for the ones that are made during the connection. */
 const MAX_ASKED = 100;
-const MAX_ASKED_EARLIER = 50;
+const MAX_ASKED_EARLIER = 70;
+const MAX_ASKED_OLDEST = 40;
 
-export interface ConnectionEvents {
+export interface ConnectionContext {
+  /** The batches of the confirmed writes, oldest first. */
+  batches(): string[];
+  /** The batches that the previous connection has waited for in vain. */
+  overdue: string[];
+  /** How many connections in a row have opened, and then fallen silent before they were ready. */
+  stalls: number;
   /** The mirror has changed, and is fit to be shown. */
   data(): void;
   message(message: Message): void;
@@ -25,8 +34,7 @@ export class Connection {
   readonly mirror = emptyMirror();
   hasOpened = false;
   #socket: WebSocket;
-  #events: ConnectionEvents;
-  #batches: () => string[];
+  #context: ConnectionContext;
   /** The batches that were confirmed before the first data was shown. */
   #earlier = new Set<string>();
   #asked = new Set<string>();
@@ -35,35 +43,32 @@ export class Connection {
   #silence?: ReturnType<typeof setTimeout>;
   #catchUp?: ReturnType<typeof setTimeout>;
 
-  /** `batches` returns those of the confirmed writes, newest first. */
-  constructor(url: string, batches: () => string[], events: ConnectionEvents) {
-    this.#events = events;
-    this.#batches = batches;
+  constructor(url: string, context: ConnectionContext) {
+    this.#context = context;
     this.#socket = new WebSocket(url.replace(/^http/, 'ws').replace(/#.*/, ''));
     this.#socket.onopen = () => {
       this.hasOpened = true;
-      this.#expectEvent(SILENCE_MS);
+      this.#expectEvent();
       this.ask();
     };
     this.#socket.onmessage = ({ data }) => this.#receive(parseJson(data) ?? {});
     this.#socket.onclose = ({ code, reason }) => this.#end(code, reason);
-    this.#expectEvent(HANDSHAKE_MS);
+    this.#endAfter(HANDSHAKE_MS);
   }
 
-  get isLagging(): boolean {
-    return this.#batches().some((batch) => this.#earlier.has(batch) && !this.mirror.included.has(batch));
+  /** The earlier writes that the node has not named yet. */
+  missing(): string[] {
+    return this.#context.batches().filter((batch) => this.#earlier.has(batch) && !this.mirror.included.has(batch));
   }
 
   /** Asks for the batches that the mirror is not known to include. */
   ask(): void {
     if (this.#socket.readyState !== WebSocket.OPEN) return;
-    for (const batch of this.#batches()) {
-      if (this.mirror.included.has(batch) || this.#asked.has(batch)) continue;
-      if (!this.#isShown) this.#earlier.add(batch);
-      if (this.#asked.size >= (this.#earlier.has(batch) ? MAX_ASKED_EARLIER : MAX_ASKED)) continue;
-      this.#asked.add(batch);
-      this.#socket.send(`numax-batch: ${batch}`);
-    }
+    const unknown = this.#context.batches().filter((batch) => !this.mirror.included.has(batch));
+    if (!this.#isShown) for (const batch of unknown) this.#earlier.add(batch);
+    // The writes that a node lacks are usually in one run, so the questions approach it from both ends.
+    for (const batch of unknown) this.#askFor(batch, MAX_ASKED_OLDEST);
+    for (const batch of unknown.reverse()) this.#askFor(batch, this.#earlier.has(batch) ? MAX_ASKED_EARLIER : MAX_ASKED);
   }
 
   close(): void {
@@ -73,34 +78,44 @@ export class Connection {
     this.#socket.close();
   }
 
+  #askFor(batch: string, limit: number): void {
+    if (this.#asked.has(batch) || this.#asked.size >= limit) return;
+    this.#asked.add(batch);
+    this.#socket.send(`numax-batch: ${batch}`);
+  }
+
   #receive(event: FeedEvent): void {
-    this.#expectEvent(SILENCE_MS);
-    if (event.topic !== undefined || event.missed) this.#events.message(event as Message);
-    if (!applyEvent(this.mirror, event)) return;
     if (event.begin) this.#isReady = false;
-    if (event.ready) {
-      this.#isReady = true;
-      this.#catchUp ??= setTimeout(() => this.#isShown || this.#show(), CATCH_UP_MS);
-    }
+    if (event.ready) this.#isReady = true;
+    this.#expectEvent();
+    if (event.topic !== undefined || event.missed) this.#context.message(event as Message);
+    if (!applyEvent(this.mirror, event)) return;
+    if (event.ready) this.#catchUp ??= setTimeout(() => this.#isShown || this.#show(), CATCH_UP_MS);
     if (event.includes !== undefined) {
       this.#asked.delete(event.includes);
       this.ask();
     }
-    if (this.#isReady && (this.#isShown || !this.isLagging)) this.#show();
+    if (this.#isReady && (this.#isShown || this.missing().every((batch) => this.#context.overdue.includes(batch)))) this.#show();
   }
 
   #show(): void {
+    if (!this.#isShown) this.mirror.overdue = this.missing();
     this.#isShown = true;
-    if (this.#isReady) this.#events.data();
+    if (this.#isReady) this.#context.data();
   }
 
-  #expectEvent(withinMs: number): void {
+  #expectEvent(): void {
+    const loadingMs = Math.min(SILENCE_MS * 2 ** this.#context.stalls, MAX_LOADING_MS);
+    this.#endAfter(this.#isReady || this.#isShown ? SILENCE_MS : loadingMs);
+  }
+
+  #endAfter(withinMs: number): void {
     clearTimeout(this.#silence);
     this.#silence = setTimeout(() => this.#end(0, ''), withinMs);
   }
 
   #end(code: number, reason: string): void {
     this.close();
-    this.#events.closed(code, reason);
+    this.#context.closed(code, reason);
   }
 }

@@ -35,7 +35,9 @@ export class LiveFeed implements Feed {
   #shown?: Mirror;
   #connection?: Connection;
   #users = 0;
+  #hasNoStoredRows = false;
   #failures = 0;
+  #stalls = 0;
   #liveSince?: number;
   /** Counts the calls of `#disconnect`, so that an asynchronous step can tell that it is outdated. */
   #generation = 0;
@@ -47,8 +49,8 @@ export class LiveFeed implements Feed {
     state: this.state,
     error: this.#error,
     loaded: this.#shown !== undefined,
-    lagging: this.state === 'live' && Boolean(this.#connection?.isLagging),
-    ...view(this.url, this.#shown ?? emptyMirror(), this.#context.isActive() ? this.#context.writes.all() : []),
+    lagging: this.state === 'live' && Boolean(this.#connection?.missing().length),
+    ...view(this.url, this.#shown ?? emptyMirror(), this.#visibleWrites()),
   }));
 
   constructor(url: string, context: FeedContext) {
@@ -83,13 +85,14 @@ export class LiveFeed implements Feed {
 
   /** Connects now, if the feed is in this state. */
   reconnectIf(state: Snapshot['state']): void {
-    if (this.state === state && this.#context.running.has(this)) void this.#start();
+    if (this.state === state && !this.#connection && this.#context.running.has(this)) void this.#start();
   }
 
   /** Closes the feed, and forgets its rows. */
   shut(error?: Snapshot['error']): void {
     this.#disconnect();
     this.#shown = undefined;
+    this.#hasNoStoredRows = false;
     this.#setState('closed', error);
   }
 
@@ -139,13 +142,17 @@ export class LiveFeed implements Feed {
       const stored = await this.#context.writes.database.run('feeds', 'readonly', (store) => store.get(this.url)).catch(() => undefined);
       if (generation !== this.#generation) return;
       this.#shown = stored;
+      this.#hasNoStoredRows = !stored;
       this.#snapshot.changed();
     }
     if (generation === this.#generation) this.#connect();
   }
 
   #connect(): void {
-    const connection: Connection = new Connection(this.#context.withUser(this.url), () => this.#batches(), {
+    const connection: Connection = new Connection(this.#context.withUser(this.url), {
+      batches: () => this.#batches(),
+      overdue: this.#shown?.overdue.filter((batch) => !this.#shown?.included.has(batch)) ?? [],
+      stalls: this.#stalls,
       data: () => this.#show(connection.mirror),
       message: (message) => this.#messages.emit(message),
       closed: (code, reason) => void this.#closed(connection, code, reason),
@@ -154,7 +161,14 @@ export class LiveFeed implements Feed {
   }
 
   #batches(): string[] {
-    return this.#context.writes.inState('confirmed').flatMap((write) => write.batch ?? []).reverse();
+    return this.#context.writes.inState('confirmed').flatMap((write) => write.batch ?? []);
+  }
+
+  #visibleWrites(): Write[] {
+    const { writes, isActive } = this.#context;
+    if (!isActive()) return [];
+    // Without the rows, nothing says which confirmed changes are long outdated.
+    return this.#shown || this.#hasNoStoredRows ? writes.all() : writes.inState('waiting');
   }
 
   #show(mirror: Mirror): void {
@@ -167,12 +181,14 @@ export class LiveFeed implements Feed {
     // Messages are not replayed.
     if (this.#liveSince !== undefined) this.#messages.emit({ missed: true });
     this.#liveSince = Date.now();
+    this.#stalls = 0;
     this.#context.becameLive();
   }
 
   async #closed(connection: Connection, code: number, reason: string): Promise<void> {
     if (code >= 4400 && code < 4500) return this.#refused({ status: code - 4000, reason });
     if (this.state === 'live' && Date.now() - (this.#liveSince ?? 0) > STABLE_MS) this.#failures = 0;
+    if (code === 0 && connection.hasOpened && this.state !== 'live') this.#stalls += 1;
     const generation = this.#disconnect();
     this.#setState('offline', this.#error);
     if (!connection.hasOpened && code !== 0) {
@@ -186,11 +202,11 @@ export class LiveFeed implements Feed {
   }
 
   #refused(error: NonNullable<Snapshot['error']>): void {
-    this.#disconnect();
     if (REVOKED.includes(error.status)) {
-      this.#shown = undefined;
       this.#context.writes.database.run('feeds', 'readwrite', (store) => store.delete(this.url)).catch(() => {});
+      return this.shut(error);
     }
+    this.#disconnect();
     this.#setState('closed', error);
   }
 

@@ -13,6 +13,8 @@ export interface Mirror {
   values: Map<string, Value>;
   /** The batches of this client's writes that the data includes. */
   included: Set<string>;
+  /** The batches that the node lacked when the data was first shown. The next connection does not wait for them again. */
+  overdue: string[];
 }
 
 export interface FeedEvent {
@@ -29,7 +31,7 @@ export interface FeedEvent {
   missed?: boolean;
 }
 
-export const emptyMirror = (): Mirror => ({ results: [], values: new Map(), included: new Set() });
+export const emptyMirror = (): Mirror => ({ results: [], values: new Map(), included: new Set(), overdue: [] });
 
 /** Keys are compared by their JSON text, so the number 1 and the string "1" differ. */
 export const keyText = (key: unknown): string => JSON.stringify(key);

@@ -21,9 +21,10 @@ export interface SenderContext {
 export const needsSignIn = (write?: Write): boolean => write?.reply?.status === 401;
 
 /** What a write keeps after a 2xx response. */
-export function confirmed(write: Pick<Write, 'id' | 'changes'>, batch?: string): Omit<Write, 'order'> {
+export function confirmed(write: Pick<Write, 'id' | 'changes'>, { reply, batch }: Attempt): Omit<Write, 'order'> {
   const changes = batch ? write.changes : [];
-  return { id: write.id, method: '', url: '', attempts: 0, state: 'confirmed', confirmedAt: Date.now(), changes, batch };
+  const status = { ok: true, status: reply.status, text: '' };
+  return { id: write.id, method: '', url: '', attempts: 0, state: 'confirmed', confirmedAt: Date.now(), reply: status, changes, batch };
 }
 
 export class Sender {
@@ -111,12 +112,12 @@ export class Sender {
   }
 
   async #record(write: Write, result: Attempt): Promise<number> {
-    const { reply, batch } = result;
+    const { reply } = result;
     const isRefused = reply.status >= 400 && reply.status < 500 && ![401, 407, 408, 425, 429].includes(reply.status);
     if (!reply.ok && !isRefused) return this.#retry(write, result);
     this.#failures = 0;
     const finished: Write = reply.ok
-      ? { ...confirmed(write, batch), order: write.order }
+      ? { ...confirmed(write, result), order: write.order }
       : { ...write, state: 'rejected', attempts: write.attempts + 1, reply };
     await this.#context.writes.update(finished, reply);
     return 0;

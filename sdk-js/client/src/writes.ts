@@ -13,6 +13,9 @@ const DAY_MS = 86_400_000;
 const MAX_CONFIRMED = 500;
 /** A write that no feed ever includes, because its node was lost, is shown for this long. */
 const MAX_UNSEEN_MS = 7 * DAY_MS;
+/** How long a page waits for the notice with a response's body, before it gets only the stored status. */
+const NOTICE_MS = 1000;
+const DISCARDED = 'The request was discarded.';
 
 export interface Write extends QueuedRequest, Outgoing {
   /** The primary key, which the database assigns. */
@@ -26,7 +29,7 @@ export interface Write extends QueuedRequest, Outgoing {
   batch?: string;
 }
 
-/** Tells other tabs that a write has changed. A confirmed write's reply is passed on, and never stored. */
+/** Tells other tabs that a write has changed. The body of a 2xx response is passed on, and never stored. */
 export interface Notice {
   order: number;
   id: string;
@@ -37,6 +40,7 @@ export class Writes {
   readonly database: Database;
   readonly changed = new Listeners<void>();
   #byOrder = new Map<number, Write>();
+  #sorted?: Write[];
   /** Updates that a full store has refused. They replace the stored records in this tab, so that the outbox can drain. */
   #unsaved = new Map<number, Write>();
   #awaited = new Map<string, (reply: Reply) => void>();
@@ -49,7 +53,7 @@ export class Writes {
 
   /** All writes, oldest first. */
   all(): Write[] {
-    return [...this.#byOrder.values()].sort((a, b) => a.order - b.order);
+    return (this.#sorted ??= [...this.#byOrder.values()].sort((a, b) => a.order - b.order));
   }
 
   inState(state: Write['state']): Write[] {
@@ -58,7 +62,8 @@ export class Writes {
 
   async load(): Promise<void> {
     const stored: Write[] = await this.database.run('writes', 'readonly', (store) => store.getAll());
-    this.#byOrder = new Map([...stored.map((write) => [write.order, write] as const), ...this.#unsaved]);
+    this.#byOrder = new Map(stored.map((write) => [write.order, write]));
+    this.#sorted = undefined;
     this.changed.emit();
   }
 
@@ -96,7 +101,12 @@ export class Writes {
   async next(): Promise<Write | undefined> {
     const count = this.#unsaved.size + 1;
     const stored: Write[] = await this.database.run('writes', 'readonly', (store) => store.index('state').getAll('waiting', count));
-    return stored.map((write) => this.#unsaved.get(write.order) ?? write).find((write) => write.state === 'waiting');
+    const next = stored.map((write) => this.#unsaved.get(write.order) ?? write).find((write) => write.state === 'waiting');
+    for (const { order, id } of this.inState('waiting')) {
+      if (order >= (next?.order ?? Infinity)) break;
+      await this.#recover({ order, id });
+    }
+    return next;
   }
 
   /** The batch of the latest confirmed write. */
@@ -134,7 +144,7 @@ export class Writes {
   }
 
   discard(write: Write): Promise<void> {
-    return this.#delete([write], noReply('The request was discarded.'));
+    return this.#delete([write], noReply(DISCARDED));
   }
 
   /** Deletes old confirmed writes. `isSeen` says whether the feeds that a write changes have included it. */
@@ -149,6 +159,14 @@ export class Writes {
 
   forgetConfirmed(): Promise<void> {
     return this.#delete(this.inState('confirmed'));
+  }
+
+  /** Takes over a change whose notice is late, or lost because its tab was closed. */
+  async #recover(notice: Notice): Promise<void> {
+    await this.refresh(notice);
+    const write = this.#byOrder.get(notice.order);
+    if (write?.state === 'waiting') return;
+    setTimeout(() => this.#resolve(notice.id, write?.reply ?? noReply(DISCARDED)), NOTICE_MS);
   }
 
   async #delete(writes: Write[], reply?: Reply): Promise<void> {
@@ -170,8 +188,12 @@ export class Writes {
   #apply({ order, id, reply }: Notice, write?: Write): void {
     if (write) this.#byOrder.set(order, write);
     else this.#byOrder.delete(order);
+    this.#sorted = undefined;
     this.changed.emit();
-    if (!reply) return;
+    if (reply) this.#resolve(id, reply);
+  }
+
+  #resolve(id: string, reply: Reply): void {
     this.#awaited.get(id)?.(reply);
     this.#awaited.delete(id);
   }

@@ -19,7 +19,7 @@ try {
   /** @param {string} name */
   const read = (name) => readFileSync(join(out, name), 'utf8');
   run('tsc', ['--noEmit', 'false', '--declaration', '--emitDeclarationOnly', '--outDir', out]);
-  run('esbuild', ['src/index.ts', '--bundle', '--minify', '--format=esm', '--target=es2022', `--outfile=${join(out, 'client.js')}`]);
+  run('esbuild', ['src/index.ts', '--bundle', '--minify', '--format=esm', '--target=es2022', '--log-level=warning', `--outfile=${join(out, 'client.js')}`]);
   // These modules have all that the package exports. In one file they need no imports.
   const declarations = ['index.d.ts', 'id.d.ts', 'api.d.ts'].map(read).join('').replace(/^.* from '\.\/.*\n/gm, '');
   writeFileSync(join(root, 'dist/client.js'), stamped(read('client.js')));

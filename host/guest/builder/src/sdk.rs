@@ -100,5 +100,7 @@ mod tests {
             assert!(!names.iter().any(|n| n.starts_with("test/") || n.starts_with("tests/")), "{names:?}");
         }
         assert!(files(Language::Rust).iter().any(|(name, _)| *name == "src/test/mod.rs"));
+        let client: Vec<&str> = JS.iter().filter_map(|(name, _)| name.strip_prefix("client/")).collect();
+        assert_eq!(client, ["README.md", "dist/client.d.ts", "dist/client.js", "package.json"]);
     }
 }
