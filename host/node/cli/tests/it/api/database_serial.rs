@@ -93,7 +93,8 @@ fn turns_agree_with_plain_sqlite_across_partitions_and_takeovers() {
                     confirmed.insert(turn, body);
                     counts[number % 3].fetch_add(1, Relaxed);
                 }
-                (200 | 503, _) => std::thread::sleep(Duration::from_millis(50)),
+                // A turn that gets 504 has a position in the commit order if it has taken effect.
+                (200 | 503 | 504, _) => std::thread::sleep(Duration::from_millis(50)),
                 other => panic!("turn {turn}: {other:?}"),
             }
         }
