@@ -36,9 +36,9 @@ const BUILDING: &str = "
     PRAGMA page_size = 4096; PRAGMA auto_vacuum = FULL; PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF;";
 
 /// Commits do not sync. Checkpoints do, or a power cut could leave a file that looks intact and is not.
-/// [`Wal`] runs the checkpoints.
+/// [`Wal`] runs the checkpoints. On macOS, only `checkpoint_fullfsync` makes their sync reach the disk.
 const FOLLOWING: &str = "
-    PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA wal_autocheckpoint = 0;";
+    PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA wal_autocheckpoint = 0; PRAGMA checkpoint_fullfsync = ON;";
 
 /// A table gets new statistics when its rows have doubled or halved, give or take this many.
 const ANALYSIS_SLACK: i64 = 16;
