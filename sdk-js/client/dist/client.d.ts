@@ -1,4 +1,4 @@
-// @numax/client, Apache-2.0. Generated from sdk-js/client/src (45d22527d19d42d4). Do not edit.
+// @numax/client, Apache-2.0. Generated from sdk-js/client/src (0af8b89f3b7968ef). Do not edit.
 /** Opens the app's store in this browser, and starts to send the requests that wait there. It needs no network. */
 export declare function connect(options: Options): Promise<Client>;
 /** Sends a request once, without a client, for example to sign in. A failure of the network gives the status 0. */
@@ -9,7 +9,7 @@ export interface Options {
     /** Names the app's data in this browser. */
     name: string;
     /**
-     * The id of the user who is signed in. Each user has separate rows and requests, and clients of other users stop.
+     * The id of the user who is signed in. Each user has separate rows and requests, and other users' clients stop and lose their rows.
      * Every URL gets the parameter `numax-user`. The handler must respond with 401 if the session belongs to somebody else.
      */
     user?: string;

@@ -2,7 +2,7 @@ export interface Options {
   /** Names the app's data in this browser. */
   name: string;
   /**
-   * The id of the user who is signed in. Each user has separate rows and requests, and clients of other users stop.
+   * The id of the user who is signed in. Each user has separate rows and requests, and other users' clients stop and lose their rows.
    * Every URL gets the parameter `numax-user`. The handler must respond with 401 if the session belongs to somebody else.
    */
   user?: string;

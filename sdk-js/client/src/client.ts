@@ -23,6 +23,9 @@ interface Broadcast {
 
 const ignore = (): void => {};
 
+const storePrefix = (name: string): string => `numax:${JSON.stringify(name)}:`;
+const storeOf = ({ name, user }: Options): string => storePrefix(name) + JSON.stringify(user ?? null);
+
 export class BrowserClient implements Client {
   readonly outbox: Outbox;
   #options: Options;
@@ -37,8 +40,8 @@ export class BrowserClient implements Client {
   #hasAskedToPersist = false;
 
   constructor(options: Options) {
-    const { name, user, credentials, remember = REMEMBER_MS } = options;
-    const storeName = `numax:${JSON.stringify([name, user])}`;
+    const { name, credentials, remember = REMEMBER_MS } = options;
+    const storeName = storeOf(options);
     const isActive = () => this.#isActive;
     this.#options = options;
     this.#channel = new BroadcastChannel(`numax:${name}`);
@@ -75,6 +78,7 @@ export class BrowserClient implements Client {
     this.#watchBrowser();
     this.resume();
     this.#dropOldFeeds().catch(ignore);
+    this.#forgetOtherUsers().catch(ignore);
   }
 
   live<R extends object>(url: string): Feed<R> {
@@ -178,10 +182,24 @@ export class BrowserClient implements Client {
   }
 
   async #forgetUser(): Promise<void> {
-    // The transactions start first, because a subscriber may close the client when its feed closes.
-    const cleared = Promise.all([this.#writes.database.run('feeds', 'readwrite', (store) => store.clear()), this.#writes.forgetConfirmed()]);
+    // The deletion starts first, because a subscriber may close the client when its feed closes.
+    const cleared = this.#writes.forgetRows();
     this.#deactivate({ status: 401, reason: 'You are signed out.' });
     await cleared;
+  }
+
+  /** A session can end while no tab is open, and then nothing calls `signOut`. */
+  async #forgetOtherUsers(): Promise<void> {
+    for (const { name } of await indexedDB.databases()) {
+      if (!name?.startsWith(storePrefix(this.#options.name)) || name === storeOf(this.#options)) continue;
+      const writes = new Writes(name, ignore);
+      try {
+        await writes.load();
+        await writes.forgetRows();
+      } finally {
+        writes.database.close();
+      }
+    }
   }
 
   #attempt(outgoing: Outgoing, id: string, batch?: string): Promise<Attempt> {

@@ -157,8 +157,9 @@ export class Writes {
     await this.#delete(old);
   }
 
-  forgetConfirmed(): Promise<void> {
-    return this.#delete(this.inState('confirmed'));
+  /** Deletes what a node can send again: the rows of the feeds, and the changes of confirmed writes. */
+  async forgetRows(): Promise<void> {
+    await Promise.all([this.database.run('feeds', 'readwrite', (store) => store.clear()), this.#delete(this.inState('confirmed'))]);
   }
 
   /** Takes over a change whose notice is late, or lost because its tab was closed. */
