@@ -18,6 +18,7 @@ import { pathToFileURL } from 'node:url';
 import { parse as parseScript } from 'acorn';
 import { build, formatMessages } from 'esbuild';
 import { engine, run } from './engine.mjs';
+import { findManifest, serverExports } from './exports.mjs';
 import { rollBackInRouters } from './routers.mjs';
 import { unicodePolyfills } from './unicode/polyfills.mjs';
 
@@ -44,6 +45,8 @@ class Wrong extends Error {}
 
 /** The bundle's text and source map, and what `report.json` says. `exports` are all handlers that the engine binds. */
 async function bundle({ entry, sdk }, exports) {
+  // React's manual does not import `React` for JSX, and has JSX in `.js` files. A tsconfig.json can choose another transform.
+  const hasReact = Boolean(findManifest(dirname(entry), 'node_modules/react'));
   const common = {
     bundle: true,
     format: 'esm',
@@ -53,13 +56,15 @@ async function bundle({ entry, sdk }, exports) {
     target: 'es2024',
     mainFields: ['browser', 'module', 'main'],
     conditions: ['worker', 'browser', 'import'],
-    loader: { '.html': 'text' },
+    jsx: hasReact ? 'automatic' : 'transform',
+    loader: { '.html': 'text', '.js': hasReact ? 'jsx' : 'js' },
     metafile: true,
     logLevel: 'silent',
     write: false,
     absWorkingDir: dirname(entry),
     outfile: 'bundle.js',
   };
+  const servers = serverExports(build, common);
   // The SDK of this very build, whatever stands in node_modules: it fits the WIT and the glue below.
   const ours = {
     name: 'numax',
@@ -91,7 +96,7 @@ async function bundle({ entry, sdk }, exports) {
     },
   };
   const probes = Object.values(FEATURES).flat().concat(EVERYTHING);
-  const seen = await build({ ...common, entryPoints: [entry], plugins: [ours, watch], inject: probes.map(mark) });
+  const seen = await build({ ...common, entryPoints: [entry], plugins: [ours, watch, servers], inject: probes.map(mark) });
   const first = Object.values(seen.metafile.outputs)[0];
   const used = (name) => Object.entries(first.inputs).some(([path, { bytesInOutput }]) => bytesInOutput > 0 && resolve(dirname(entry), path) === join(sdk, name));
   const has = (name) => first.exports.includes(name);
@@ -161,7 +166,7 @@ async function bundle({ entry, sdk }, exports) {
   const alias = hono ? { 'numax-hono': resolve(dirname(entry), hono) } : {};
   const { banner, supported } = unicodeOptions(code);
   if (hasAsyncContext) supported['for-await'] = false;
-  const result = await build({ ...common, banner, supported, alias, stdin: input(whole), plugins: [ours], minifySyntax: true, sourcemap: 'external' });
+  const result = await build({ ...common, banner, supported, alias, stdin: input(whole), plugins: [ours, servers], minifySyntax: true, sourcemap: 'external' });
   const text = (end) => result.outputFiles.find(({ path }) => path.endsWith(end)).text;
   const output = Object.entries(result.metafile.outputs).find(([path]) => path.endsWith('.js'))[1];
   const sources = Object.keys(result.metafile.inputs).map((path) => resolve(dirname(entry), path));

@@ -150,6 +150,41 @@ fn what_is_wrong_is_shown_where_it_is() {
 }
 
 #[test]
+fn the_export_for_servers_is_preferred_unless_it_needs_another_host() {
+    if !node() {
+        return;
+    }
+    let manifest = r##"{
+        "exports": {
+            ".": { "browser": "./browser.js", "worker": "./worker.js", "edge-light": "./edge.js" },
+            "./late": { "browser": "./browser.js", "import": { "worker": "./worker.js" } },
+            "./files/*": { "browser": "./browser.js", "workerd": { "types": "./none.d.ts", "default": "./*.js" } },
+            "./private": "./private.js"
+        },
+        "imports": { "#own": { "browser": "./browser.js", "workerd": "./edge.js" } }
+    }"##;
+    let paths = ["", "/late", "/private", "/files/edge", "/files/node", "/files/cloudflare"];
+    let imports = paths.map(|path| format!("(await import('tea{path}')).default"));
+    let main =
+        format!("export const run = () => {{}};\nthrow new Error([{}].join(' '));", imports.join(", "));
+    let text = failure(
+        "js-exports",
+        &[
+            ("package.json", "{}"),
+            ("main.js", &main),
+            ("node_modules/tea/package.json", manifest),
+            ("node_modules/tea/browser.js", "export default 'browser';"),
+            ("node_modules/tea/worker.js", "export default 'worker';"),
+            ("node_modules/tea/edge.js", "export default 'edge';"),
+            ("node_modules/tea/private.js", "export { default } from '#own';"),
+            ("node_modules/tea/node.js", "export default import('node:async_hooks').catch(() => {});"),
+            ("node_modules/tea/cloudflare.js", "export { connect as default } from 'cloudflare:sockets';"),
+        ],
+    );
+    assert!(text.contains("edge worker edge edge browser browser"), "{text}");
+}
+
+#[test]
 fn an_import_that_needs_a_file_later_is_warned_of() {
     if !node() {
         return;

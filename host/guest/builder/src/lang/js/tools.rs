@@ -21,7 +21,7 @@ const PACKAGES: &Files = files!("tools":
 
 /// The program that calls what was installed, which it looks for in the folders above itself.
 const DRIVER: &Files = files!("tools":
-    "build.mjs" "engine.mjs" "bindings.mjs" "routers.mjs"
+    "build.mjs" "engine.mjs" "bindings.mjs" "exports.mjs" "routers.mjs"
     "unicode/characters.mjs" "unicode/collation.mjs" "unicode/dates.mjs" "unicode/polyfills.mjs" "unicode/zones.mjs"
 );
 
