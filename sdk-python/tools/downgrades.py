@@ -17,6 +17,7 @@ from importlib.metadata import Distribution, distributions
 from pathlib import Path
 from urllib.parse import unquote
 
+from markers import GUEST
 from pip._vendor.packaging.requirements import Requirement
 from pip._vendor.packaging.specifiers import SpecifierSet
 from pip._vendor.packaging.utils import canonicalize_name
@@ -47,7 +48,7 @@ def allowed_versions(requirements: Iterable[str], installed: dict[str, Distribut
         except ValueError:
             continue  # pip also accepts the path of a wheel.
         name = canonicalize_name(requirement.name)
-        if name not in installed or (requirement.marker and not requirement.marker.evaluate({"extra": extra})):
+        if name not in installed or (requirement.marker and not requirement.marker.evaluate({**GUEST, "extra": extra})):
             continue
         allowed[name] &= requirement.specifier
         for extra in ("", *requirement.extras):

@@ -31,7 +31,7 @@ use tools::Tools;
 /// The tools of Python.
 pub struct Python;
 
-/// The Python inside componentize-py: packages must be fit for it.
+/// The Python inside componentize-py: packages must be fit for it. `sdk-python/tools/markers.py` describes it too.
 const GUEST_PYTHON: &str = "3.14";
 
 /// The platforms whose wheels are taken, on any machine. Their machine code never runs, but many packages only use it to be
@@ -161,7 +161,8 @@ fn pip_install(
     ctx: &mut BuildCtx<'_>,
 ) -> Result<(), BuildError> {
     ctx.step("install the project's dependencies from PyPI");
-    let mut pip = tools.script(&["-m", "pip"]);
+    let mut pip = tools.script(&[]);
+    pip.arg(tools.driver.with_file_name("markers.py"));
     pip.args(["install", "--quiet", "--only-binary=:all:", "--python-version", GUEST_PYTHON]);
     pip.args(platforms().map(|platform| format!("--platform={platform}")));
     pip.args([

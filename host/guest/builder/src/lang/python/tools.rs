@@ -18,8 +18,8 @@ macro_rules! files {
 /// What pip installs.
 const PACKAGES: &Files = files!("tools": "requirements.txt");
 
-/// The scripts that prepare a module and check its dependencies.
-const DRIVER: &Files = files!("tools": "build.py" "downgrades.py" "project_files.py");
+/// The scripts that prepare a module, and install and check its dependencies.
+const DRIVER: &Files = files!("tools": "build.py" "downgrades.py" "markers.py" "project_files.py");
 
 /// What the engine is made of, beside the SDK.
 pub const ENGINE: &Files = files!("tools": "_numax_engine.py");
