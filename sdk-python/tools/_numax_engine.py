@@ -46,7 +46,7 @@ host = sys.modules["numax._host"] = ModuleType("numax._host")
 vars(host).update(INTERFACES, Err=Err, common=common, environment=environment)
 
 from numax import _frozen, _handlers  # noqa: E402
-from numax._guest import archive, exchange, files, handles, imports, preload, rehearsal, tree, warm  # noqa: E402
+from numax._guest import archive, exchange, files, handles, imports, machine, preload, rehearsal, tree, warm  # noqa: E402
 from numax._handlers import ChangeHandler, JobHandler, Lifecycle, MessageHandler, PeerHandler, Run, TickHandler  # noqa: E402, F401
 from numax._ids import Ids  # noqa: E402
 from numax._incoming import IncomingHandler  # noqa: E402, F401
@@ -133,6 +133,7 @@ def mount(paths: dict[str, str]) -> dict[str, archive.Archive]:
     tree.packed.update({name: found.root for name, found in archives.items()})
     files.install()
     imports.install()
+    machine.install()
     for package in ("numax", "numax._guest"):
         sys.modules[package].__path__ = [f"/python/{package.replace('.', '/')}"]
     return archives

@@ -48,6 +48,8 @@ class _Path:
     def is_ours(self) -> bool:
         if self.node:
             return True
+        if self.absolute.startswith(f"{tree.HOME}/"):
+            return self.parent is not None
         # A granted folder can be mounted directly below /tmp.
         return self.absolute.startswith("/tmp/") and self.parent is not None and not self._is_mount()
 

@@ -198,3 +198,14 @@ def adapt_urllib3(module: Any) -> None:
         connection.is_verified = True
 
     module.HTTPConnection._new_conn, module.HTTPSConnection.connect = new_conn, connect_tls
+
+
+def adapt_urllib3_wait(module: Any) -> None:
+    """botocore waits for `100 Continue` before it sends a body, and goes on if nothing comes. Here nothing can come before the body."""
+    wait_for_read = module.wait_for_read
+    module.wait_for_read = lambda sock, timeout=None: not isinstance(sock, _Socket) and wait_for_read(sock, timeout)
+
+
+def adapt_s3transfer(futures: Any) -> None:
+    """boto3's managed transfers, such as `upload_file`, run without threads."""
+    futures.BoundedExecutor.EXECUTOR_CLS = futures.NonThreadedExecutor

@@ -17,13 +17,18 @@ ADAPTERS = {
     "django.core.handlers.base": ("frameworks", "adapt_django_views"),
     "django.core.handlers.exception": ("frameworks", "adapt_django_middleware"),
     "flask.app": ("frameworks", "adapt_flask"),
+    "getpass": ("machine", "adapt_getpass"),
     "hashlib": ("stdlib", "adapt_hashlib"),
     "http.client": ("http_client", "adapt_http_client"),
     "httpx": ("httpx_transport", "adapt_httpx"),
+    "httpx2": ("httpx_transport", "adapt_httpx"),
     "rest_framework.views": ("frameworks", "adapt_rest_framework"),
+    "s3transfer.futures": ("http_client", "adapt_s3transfer"),
+    "socket": ("machine", "adapt_socket"),
     "sqlalchemy.dialects": ("frameworks", "adapt_sqlalchemy"),
     "starlette._exception_handler": ("frameworks", "adapt_starlette"),
     "urllib3.connection": ("http_client", "adapt_urllib3"),
+    "urllib3.util.wait": ("http_client", "adapt_urllib3_wait"),
     "zoneinfo": ("stdlib", "adapt_zoneinfo"),
 }
 """For a library's module: the module of this package and the function that gets it after its import."""

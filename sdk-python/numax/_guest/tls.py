@@ -9,6 +9,7 @@ import enum
 import os
 import socket
 import warnings
+from functools import cache
 from typing import Any, NoReturn
 
 OPENSSL_VERSION, OPENSSL_VERSION_INFO, OPENSSL_VERSION_NUMBER = "numax", (0, 0, 0, 0, 0), 0
@@ -45,6 +46,24 @@ def _no_tls(*_args: object, **_options: object) -> NoReturn:
     raise SSLError("numax has no TLS on sockets. HTTPS works with urllib, requests, httpx and numax.fetch, under `network.outbound`")
 
 
+_PUBLIC_BUNDLES = {"/packages/botocore/cacert.pem", "/packages/certifi/cacert.pem", "/packages/stripe/data/ca-certificates.crt"}
+
+_MANY_CAS = 50
+"""A list of all public CAs has over 100 certificates. A package that pins its server's CAs has a few."""
+
+
+@cache
+def _has_public_cas(file: str) -> bool:
+    """Whether this is a package's copy of the public CAs, which it brings for systems without them. The node has its own."""
+    path = os.path.normpath(file)
+    if path in _PUBLIC_BUNDLES:
+        return True
+    if not path.startswith("/packages/"):
+        return False
+    with open(path, "rb") as bundle:
+        return bundle.read().count(b"BEGIN CERTIFICATE") >= _MANY_CAS
+
+
 class SSLSocket(socket.socket):
     __init__ = _no_tls
 
@@ -70,8 +89,7 @@ class SSLContext:
         self.protocol = protocol
 
     def load_verify_locations(self, cafile: Any = None, capath: Any = None, cadata: Any = None) -> None:
-        # certifi is how clients ask for the usual public CAs.
-        if capath or cadata or (cafile and os.fspath(cafile) != "/packages/certifi/cacert.pem"):
+        if capath or cadata or (cafile and not _has_public_cas(os.fsdecode(cafile))):
             self._unsupported = "its own CA certificates; set SSL_CERT_FILE for the node instead"
 
     def load_cert_chain(self, certfile: Any, keyfile: Any = None, password: Any = None) -> None:

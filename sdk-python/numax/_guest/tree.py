@@ -1,4 +1,4 @@
-"""The files that an instance has without a grant: the archives of its component, and `/tmp` in its own memory.
+"""The files that an instance has without a grant: the archives of its component, and `/tmp` and a home folder in its own memory.
 
 They do not go through WASI, where every read is a commit point. So an import or a template never ends a turn.
 """
@@ -18,6 +18,9 @@ from numax._guest.archive import PackedFile, PackedFolder, Reader
 
 TEMP_LIMIT = 64 << 20
 """Bytes in `/tmp`: a quarter of an instance's default memory, which leaves room to read them back."""
+
+HOME = "/.home"
+"""The home folder. It is not in `/tmp`, where an app may keep uploads that a library would take for its settings."""
 
 _host_stat = os.stat
 
@@ -88,6 +91,7 @@ packed: dict[str, PackedFolder] = {}
 """The roots of the archives: `python`, `packages` and `app`."""
 
 temp = TempFolder()
+home = TempFolder()
 
 
 @cache
@@ -107,6 +111,8 @@ def _routes(path: str) -> Iterator[tuple[Folder, list[str]]]:
         yield packed[first], names[1:]
     if first == "tmp" and not is_granted(first):
         yield temp, names[1:]
+    if f"/{first}" == HOME:
+        yield home, names[1:]
     # The working directory is `/`. The project shows there too, so that relative paths find it as well as granted folders.
     if "app" in packed and (not first or first in packed["app"].entries) and (first in packed or not is_granted(first)):
         yield packed["app"], names
