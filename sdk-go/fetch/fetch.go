@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Client sends requests that may take so long, their whole answers included. With 0 they end only when a server is silent for 30 s.
+// Client sends requests that may take so long, their whole answers included. With 0 the request's context decides.
 // Redirects are not followed.
 func Client(timeout time.Duration) *http.Client {
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }

@@ -19,6 +19,9 @@ import { exclusive } from './web/exclusive.js';
 /** Bytes of a response that are read before anyone asks. A shorter response frees its connection even if it is never read. */
 const READ_AHEAD = 1 << 16;
 
+/** Milliseconds of silence that the host allows to a request with a signal. It is longer than any timer. */
+const UNLIMITED = 2 ** 32;
+
 /** @type {(url: URL, tag: string) => NumaxError} */
 function failure({ origin }, tag) {
   if (tag === 'HTTP-request-denied') return new NumaxError('denied', `network.outbound = ["${origin}"]`);
@@ -43,11 +46,17 @@ function toOutgoing({ url, method, headers, payload }) {
   }
 }
 
-/** @param {number | undefined} timeout */
-function toOptions(timeout) {
-  if (timeout === undefined) return undefined;
+/**
+ * Three equal timeouts limit the whole exchange. Without a timeout, a signal replaces the host's limit on silence.
+ * @param {Options} options
+ */
+function toOptions({ timeout, signal }) {
+  if (timeout === undefined && !signal) return undefined;
   const options = new RequestOptions();
-  for (const part of ['Connect', 'FirstByte', 'BetweenBytes']) options[`set${part}Timeout`](BigInt(timeout) * 1_000_000n);
+  const nanoseconds = BigInt(timeout ?? UNLIMITED) * 1_000_000n;
+  if (timeout !== undefined) options.setConnectTimeout(nanoseconds);
+  options.setFirstByteTimeout(nanoseconds);
+  options.setBetweenBytesTimeout(nanoseconds);
   return options;
 }
 
@@ -75,15 +84,16 @@ export class Exchange {
     this.#options = options;
     try {
       const outgoing = toOutgoing(hop);
-      this.#writer = new BodyWriter(outgoing);
-      this.#future = handle(outgoing, toOptions(options.timeout));
+      // The host would send an empty body without a length in chunks.
+      if (hop.payload) this.#writer = new BodyWriter(outgoing);
+      this.#future = handle(outgoing, toOptions(options));
     } catch {
       this.close();
       throw options.toError(new NumaxError('invalid', 'the request has a URL, a method or a header that cannot be sent'));
     }
     cleanups.add(this.#onCallEnd);
     options.signal?.addEventListener('abort', this.#onSignal);
-    this.#upload(this.#writer, hop.payload);
+    if (this.#writer) this.#upload(this.#writer, hop.payload);
   }
 
   /** Waits for the status and headers of the response. Then call `body` or `close`. */

@@ -134,7 +134,7 @@ async function buffer(message) {
 /**
  * The SDK's `fetch`: both bodies are whole, and the request completes even if the handler does not await it.
  * @param {Request} request
- * @param {number} timeout in milliseconds
+ * @param {number} [timeout] in milliseconds
  */
 export function send(request, timeout) {
   const whole = async () => {

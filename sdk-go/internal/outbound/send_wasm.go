@@ -32,10 +32,17 @@ var reasons = map[uint8]string{
 	wasi.ErrorCodeHttpResponseTimeout:     "its answer took too long",
 }
 
-// Timeouts are those of wasi:http. Zero is the host's default. Three equal values limit the whole exchange.
+// Timeouts are those of wasi:http. Three equal values limit the whole exchange. Zero leaves it to the context's deadline, and
+// without one to the host.
 type Timeouts struct{ Connect, FirstByte, BetweenBytes time.Duration }
 
-func (t Timeouts) options() *wasi.RequestOptions {
+func (t Timeouts) options(ctx context.Context) *wasi.RequestOptions {
+	if deadline, ok := ctx.Deadline(); ok {
+		// Later than the context, so that the caller gets the context's error.
+		silence := time.Until(deadline.Add(time.Minute))
+		t.FirstByte = cmp.Or(t.FirstByte, silence)
+		t.BetweenBytes = cmp.Or(t.BetweenBytes, silence)
+	}
 	options := wasi.MakeRequestOptions()
 	if t.Connect > 0 {
 		options.SetConnectTimeout(types.Some(uint64(t.Connect)))
@@ -62,11 +69,17 @@ func Send(request *http.Request, timeouts Timeouts) (*http.Response, error) {
 	if outgoing == nil {
 		return nil, errInvalid
 	}
-	body := bodies.NewWriter(outgoing.Body())
-	body.Wait = func(ready *bodies.Pollable) error { return wait.For(ctx, ready) }
-	sent := wasi_http_outgoing_handler.Handle(outgoing, types.Some(timeouts.options())) // takes both
-	// The answer says why a body was not taken.
-	body.Finish(sent.IsOk() && body.Write(content) == nil)
+	// The host would send an empty body without a length in chunks.
+	var body bodies.Writer
+	if len(content) > 0 {
+		body = bodies.NewWriter(outgoing.Body())
+		body.Wait = func(ready *bodies.Pollable) error { return wait.For(ctx, ready) }
+	}
+	sent := wasi_http_outgoing_handler.Handle(outgoing, types.Some(timeouts.options(ctx))) // takes both
+	if len(content) > 0 {
+		// The answer says why a body was not taken.
+		body.Finish(sent.IsOk() && body.Write(content) == nil)
+	}
 	if sent.IsErr() {
 		return nil, errInvalid
 	}
@@ -113,7 +126,7 @@ func head(request *http.Request, length int) *wasi.OutgoingRequest {
 		fields.Append("user-agent", []byte("Go-http-client/1.1"))
 	}
 	fields.Delete("content-length")
-	if length > 0 || method != "GET" && method != "HEAD" {
+	if length > 0 || method == "POST" || method == "PUT" || method == "PATCH" {
 		fields.Append("content-length", []byte(strconv.Itoa(length)))
 	}
 	outgoing := wasi.MakeOutgoingRequest(fields) // takes the fields

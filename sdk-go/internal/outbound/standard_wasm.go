@@ -1,9 +1,7 @@
 package outbound
 
 import (
-	"cmp"
 	"net/http"
-	"time"
 	"unsafe"
 
 	"numax.dev/sdk/internal/call"
@@ -29,12 +27,7 @@ func (s *standard) RoundTrip(request *http.Request) (*http.Response, error) {
 		}
 		return nil, err
 	}
-	var silence time.Duration
-	if deadline, ok := request.Context().Deadline(); ok {
-		// Later than the context, so that the caller gets the context's error.
-		silence = time.Until(deadline) + time.Minute
-	}
-	return Send(request, Timeouts{FirstByte: cmp.Or(transport.ResponseHeaderTimeout, silence), BetweenBytes: silence})
+	return Send(request, Timeouts{FirstByte: transport.ResponseHeaderTimeout})
 }
 
 // checkSettings refuses the settings that the host cannot apply, and that would be unsafe to ignore.

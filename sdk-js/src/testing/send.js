@@ -3,10 +3,11 @@
 import { currentCall } from '../parity.js';
 import { beforeFetch } from './waits.js';
 
-/** @type {(request: Request, timeout: number) => Promise<Response>} */
+/** @type {(request: Request, timeout?: number) => Promise<Response>} */
 export async function send(request, timeout) {
   const whole = async () => {
-    const response = await fetch(request, { signal: AbortSignal.any([request.signal, AbortSignal.timeout(timeout)]) });
+    const signal = timeout === undefined ? request.signal : AbortSignal.any([request.signal, AbortSignal.timeout(timeout)]);
+    const response = await fetch(request, { signal });
     await response.clone().arrayBuffer();
     return response;
   };

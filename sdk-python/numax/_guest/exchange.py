@@ -73,8 +73,9 @@ def _steps(
 ) -> Generator[Any, None, None]:
     if unavailable:
         raise RuntimeError(unavailable)
-    fields = [(name.lower(), value) for name, value in headers if name.lower() != "content-length"]
-    if body or method not in ("GET", "HEAD"):
+    given = [(name.lower(), value) for name, value in headers]
+    fields = [(name, value) for name, value in given if name != "content-length"]
+    if body or method in ("POST", "PUT", "PATCH") or "content-length" in dict(given):
         fields.append(("content-length", b"%d" % len(body)))
     origin = "the request"
     try:
@@ -90,11 +91,14 @@ def _steps(
         for set_timeout, seconds in zip(setters, timeouts, strict=True):
             if seconds is not None:
                 set_timeout(int(min(max(seconds, 0), 2**31) * 1e9))
-        sink, future = request.body(), outgoing_handler.handle(request, options)
+        # The host would send an empty body without a length in chunks.
+        sink = request.body() if body else None
+        future = outgoing_handler.handle(request, options)
     except (Err, ValueError):
         raise Failure(origin, "HttpRequestUriInvalid") from None
     with future:
-        yield from _upload(sink, body)
+        if sink is not None:
+            yield from _upload(sink, body)
         with future.subscribe() as ready:
             yield ready
         result = future.get().value

@@ -14,9 +14,8 @@ pub(super) fn send(request: Request<Vec<u8>>, timeout: Duration) -> Result<Respo
     let origin = format!("{scheme}://{}", host.as_str().rsplit('@').next().unwrap_or_default());
     let failed = |why: &dyn Display| Error::Unavailable(format!("{origin}: {why}"));
     let (sink, coming) = begin(&request, timeout).ok_or_else(invalid)?;
-    // The answer says why a body was not taken.
-    if sink.write().is_ok_and(|stream| Outgoing(stream).write_all(request.body()).is_ok()) {
-        let _ = raw::OutgoingBody::finish(sink, None);
+    if let Some(sink) = sink {
+        send_body(sink, request.body());
     }
     coming.subscribe().block();
     let answer = coming.get().and_then(Result::ok).ok_or_else(|| failed(&"no answer"))?;
@@ -38,6 +37,13 @@ pub(super) fn send(request: Request<Vec<u8>>, timeout: Duration) -> Result<Respo
     response.body(Value(bytes)).map_err(|e| failed(&e))
 }
 
+/// The answer says why a body was not taken.
+fn send_body(sink: raw::OutgoingBody, body: &[u8]) {
+    if sink.write().is_ok_and(|stream| Outgoing(stream).write_all(body).is_ok()) {
+        let _ = raw::OutgoingBody::finish(sink, None);
+    }
+}
+
 fn reason(code: &raw::ErrorCode) -> String {
     use raw::ErrorCode as Code;
     String::from(match code {
@@ -54,18 +60,22 @@ fn reason(code: &raw::ErrorCode) -> String {
     })
 }
 
-/// Sends the head; gives the body that is to be written, and the answer that is to come.
+/// Sends the head; gives the body that is to be written, if there is one, and the answer that is to come.
 fn begin(
     request: &Request<Vec<u8>>,
     timeout: Duration,
-) -> Option<(raw::OutgoingBody, raw::FutureIncomingResponse)> {
+) -> Option<(Option<raw::OutgoingBody>, raw::FutureIncomingResponse)> {
     let headers = raw::Fields::new();
     let url = request.uri();
     let method = request.method().as_str();
     for (name, value) in request.headers() {
         headers.append(name.as_str(), value.as_bytes()).ok()?;
     }
-    if !request.body().is_empty() || !matches!(method, "GET" | "HEAD") {
+    let has_body = !request.body().is_empty();
+    if has_body
+        || matches!(method, "POST" | "PUT" | "PATCH")
+        || request.headers().contains_key("content-length")
+    {
         headers.set("content-length", &[request.body().len().to_string().into()]).ok()?;
     }
     let outgoing = raw::OutgoingRequest::new(headers);
@@ -78,5 +88,7 @@ fn begin(
     options.set_connect_timeout(time).ok()?;
     options.set_first_byte_timeout(time).ok()?;
     options.set_between_bytes_timeout(time).ok()?;
-    Some((outgoing.body().ok()?, outgoing_handler::handle(outgoing, Some(options)).ok()?))
+    // The host would send an empty body without a length in chunks.
+    let sink = if has_body { Some(outgoing.body().ok()?) } else { None };
+    Some((sink, outgoing_handler::handle(outgoing, Some(options)).ok()?))
 }

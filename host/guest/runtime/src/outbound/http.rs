@@ -36,8 +36,10 @@ use wasmtime_wasi_http::{Error, RequestOptions, WasiBody};
 /// Bytes of a set of headers, with what the host needs to keep them apart.
 pub(crate) const HEADERS: usize = 64 << 10;
 
-/// How long a server may be silent, before its answer and within it, unless the guest says otherwise.
-const SILENCE: Duration = Duration::from_secs(30);
+/// How long a server may be silent, before its answer and within it, unless the guest says otherwise. A language model
+/// can think for minutes, so the limit of the guest's request or job should come first. Timers and other events have no such
+/// limit: without this one, a dead server would stop them for ever.
+const SILENCE: Duration = Duration::from_secs(600);
 
 /// An answer, and what holds its connection for as long as the guest has a part of it.
 pub(crate) type Exchange = (Response<WasiBody>, Box<dyn Future<Output = Result<(), Error>> + Send>);
