@@ -6,6 +6,11 @@ import type { Write, Writes } from './writes.ts';
 
 /** A wrong `Retry-After` or a corrected clock must not stop the outbox for days. */
 const MAX_RETRY_AFTER_MS = 3_600_000;
+/**
+ * A repeat that writes nothing does not name the batch of the attempt that did, so a feed can answer too early.
+ * Its changes stay for this long, which covers replication after the first attempt's node has failed.
+ */
+const REPEAT_SHOWN_MS = 5000;
 
 export interface SenderContext {
   lock: string;
@@ -69,7 +74,8 @@ export class Sender {
       try {
         delay = await (navigator.locks ? navigator.locks.request(this.#context.lock, step) : step());
       } catch (error) {
-        if (this.#context.isActive()) reportError(error);
+        // The browser aborts transactions when it evicts the store. Anything else is the page's mistake, as in `headers`.
+        if (this.#context.isActive() && !(error instanceof DOMException)) reportError(error);
         delay = backoff(++this.#failures);
       }
       isOnline = delay === 0;
@@ -108,16 +114,16 @@ export class Sender {
     const result = await attempt(write, write.id, batch);
     // These statuses say that the attempt had no effect.
     if ([401, 429].includes(result.reply.status)) write = { ...write, sentAt };
-    return this.#record(write, result);
+    return this.#record(write, result, sentAt !== undefined);
   }
 
-  async #record(write: Write, result: Attempt): Promise<number> {
+  async #record(write: Write, result: Attempt, isRepeat: boolean): Promise<number> {
     const { reply } = result;
     const isRefused = reply.status >= 400 && reply.status < 500 && ![401, 407, 408, 425, 429].includes(reply.status);
     if (!reply.ok && !isRefused) return this.#retry(write, result);
     this.#failures = 0;
     const finished: Write = reply.ok
-      ? { ...confirmed(write, result), order: write.order }
+      ? { ...confirmed(write, result), order: write.order, shownUntil: isRepeat ? Date.now() + REPEAT_SHOWN_MS : undefined }
       : { ...write, state: 'rejected', attempts: write.attempts + 1, reply };
     await this.#context.writes.update(finished, reply);
     return 0;

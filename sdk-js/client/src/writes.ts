@@ -27,6 +27,8 @@ export interface Write extends QueuedRequest, Outgoing {
   retryAt?: number;
   confirmedAt?: number;
   batch?: string;
+  /** The changes are shown until this time, even if a feed includes the batch. */
+  shownUntil?: number;
 }
 
 /** Tells other tabs that a write has changed. The body of a 2xx response is passed on, and never stored. */
@@ -64,6 +66,7 @@ export class Writes {
     const stored: Write[] = await this.database.run('writes', 'readonly', (store) => store.getAll());
     this.#byOrder = new Map(stored.map((write) => [write.order, write]));
     this.#sorted = undefined;
+    for (const write of stored) this.#notifyAtEnd(write);
     this.changed.emit();
   }
 
@@ -100,13 +103,15 @@ export class Writes {
   /** The next request to send. It comes from the database, because another tab's notice may be on its way. */
   async next(): Promise<Write | undefined> {
     const count = this.#unsaved.size + 1;
-    const stored: Write[] = await this.database.run('writes', 'readonly', (store) => store.index('state').getAll('waiting', count));
-    const next = stored.map((write) => this.#unsaved.get(write.order) ?? write).find((write) => write.state === 'waiting');
+    const keys = await this.database.run('writes', 'readonly', (store) => store.index('state').getAllKeys('waiting', count));
+    const first = (keys as number[]).find((key) => (this.#unsaved.get(key)?.state ?? 'waiting') === 'waiting');
     for (const { order, id } of this.inState('waiting')) {
-      if (order >= (next?.order ?? Infinity)) break;
+      if (order >= (first ?? Infinity)) break;
       await this.#recover({ order, id });
     }
-    return next;
+    if (first === undefined) return undefined;
+    const write = this.#unsaved.get(first) ?? (await this.database.run('writes', 'readonly', (store) => store.get(first)));
+    return write?.state === 'waiting' ? write : this.next();
   }
 
   /** The batch of the latest confirmed write. */
@@ -190,8 +195,19 @@ export class Writes {
     if (write) this.#byOrder.set(order, write);
     else this.#byOrder.delete(order);
     this.#sorted = undefined;
+    this.#notifyAtEnd(write);
     this.changed.emit();
     if (reply) this.#resolve(id, reply);
+  }
+
+  #notifyAtEnd(write?: Write): void {
+    const remaining = (write?.shownUntil ?? 0) - Date.now();
+    if (remaining <= 0) return;
+    setTimeout(() => {
+      this.changed.emit();
+      // A timer can fire before the clock shows its time.
+      this.#notifyAtEnd(write);
+    }, Math.min(remaining, DAY_MS));
   }
 
   #resolve(id: string, reply: Reply): void {
