@@ -11,6 +11,7 @@ mod error;
 mod files_layer;
 #[doc(hidden)]
 pub mod fuzz;
+mod helper;
 mod index;
 mod layout;
 mod manifest;

@@ -9,7 +9,7 @@ use http::{Method, StatusCode};
 use serde_json::Value;
 use url::{Url, form_urlencoded};
 
-use crate::credentials::{self, Credentials};
+use crate::credentials::{Credentials, Finder};
 use crate::error::{Reason, printable};
 use crate::transport::{Request, Response, Transport};
 use crate::{Error, Reference};
@@ -22,7 +22,7 @@ const DEFAULT_TOKEN_SECONDS: u64 = 60;
 pub struct Options {
     /// Whether to use HTTP without TLS. The default is true for a loopback address only.
     pub plain_http: Option<bool>,
-    /// How long the registry may neither send nor take a byte.
+    /// How long the registry may neither send nor take a byte, and how long a credential helper may run.
     pub timeout: Duration,
 }
 
@@ -46,6 +46,7 @@ pub(crate) struct Session {
     /// Ends with `/v2/REPOSITORY/`.
     repository: Url,
     scope: String,
+    finder: Finder,
     credentials: Credentials,
     /// Why the stored credentials are not used. It is reported only if anonymous access fails.
     problem: Option<String>,
@@ -70,6 +71,7 @@ impl Session {
             registry: reference.registry.clone(),
             repository: repository.map_err(|error| Error::Connect(printable(error)))?,
             scope: format!("repository:{}:{actions}", reference.repository),
+            finder: Finder::new(&reference.registry, options.timeout),
             credentials: Credentials::Anonymous,
             problem: None,
             challenge: None,
@@ -132,7 +134,7 @@ impl Session {
     }
 
     fn read_credentials(&mut self) {
-        (self.credentials, self.problem) = match credentials::find(&self.registry) {
+        (self.credentials, self.problem) = match self.finder.find() {
             Ok(credentials) => (credentials, None),
             Err(problem) => (Credentials::Anonymous, Some(problem)),
         };

@@ -51,6 +51,8 @@ fn a_problem_of_a_helper_is_named() {
         setup.write(".docker/config.json", config.to_string());
         setup.install_helper(r#"echo '{"Username":"ada","Secret":"new"}'"#);
         setup.push();
+        setup.install_helper(r#"echo '{"Username":"<token>","Secret":"new"}'"#);
+        setup.assert_problem("the stored identity token is not accepted");
         for (script, words) in [
             ("echo 'run cloud login' >&2; exit 1", "docker-credential-cloud failed: run cloud login"),
             ("exit 1", "docker-credential-cloud failed without a message"),
