@@ -29,6 +29,7 @@ const APPS: &[(&str, Verdict)] = &[
     ("xtask/faults/hand-kept-index", Verdict::Breaks("stale_index")),
     ("xtask/faults/claim-without-record", Verdict::Breaks("taken_by_nobody")),
     ("xtask/faults/correct", Verdict::Passes),
+    ("xtask/faults/offline-sales", Verdict::Passes),
     ("examples/box_office", Verdict::Passes),
     ("examples/box_office", Verdict::BreaksWithoutLocks),
     ("examples/conduit", Verdict::Passes),

@@ -36,7 +36,7 @@ const CURRENT: Entry[] = [
     items: [
       'guides/database', 'guides/data', 'guides/sql', 'guides/rules', 'guides/jobs', 'guides/claims', 'guides/expiry', 'guides/blobs',
       'guides/presigned-urls', 'guides/data-shape', 'guides/login',
-      'guides/files', 'guides/live', 'guides/hocuspocus', 'guides/events', 'guides/outside', 'guides/chaos',
+      'guides/files', 'guides/live', 'guides/offline', 'guides/hocuspocus', 'guides/events', 'guides/outside', 'guides/chaos',
       { label: 'SDKs', items: [['sdk-rust', 'Rust'], ['sdk-go', 'Go'], ['sdk-js', 'JavaScript'], ['sdk-python', 'Python']] },
       { label: 'Examples', items: [['examples', 'Overview'], 'examples/*'] },
     ],
