@@ -1,21 +1,24 @@
 // Load for `numax chaos -- node load.js`, which runs this script again and again.
-// It adds a todo. In half of the runs, one person then ticks a todo while another deletes it.
+// It adds a todo. Several people then rename, tick and move a todo at once, and in half of the runs another deletes it.
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { between } from './public/position.js';
 
 const url = process.env.NUMAX_URL ?? 'http://127.0.0.1:8080';
 
-await send('POST', '/todos', { title: 'Buy tea', token: crypto.randomUUID() });
-const ids = await readIds();
-const id = ids[Math.floor(Math.random() * ids.length)];
-if (id && Math.random() < 0.5) {
-  const path = `/todos?id=${encodeURIComponent(id)}`;
-  await Promise.all([send('PATCH', path, { done: true }), send('DELETE', path)]);
+await send('PUT', `/todos/${crypto.randomUUID()}`, { title: 'Buy tea', position: between() });
+const todos = await readTodos();
+if (todos.length > 0) {
+  const path = `/todos/${todos[Math.floor(Math.random() * todos.length)].id}`;
+  const changes = [{ title: 'Buy green tea' }, { done: true }, { position: between('', todos[0].position) }];
+  const requests = changes.map((change) => send('PATCH', path, change));
+  if (Math.random() < 0.5) requests.push(send('DELETE', path));
+  await Promise.all(requests);
 }
 await sleep(200);
 
 /**
- * Retries as public/outbox.js does, but not for ever. A deleted todo (404) and a full list (409) are no failures.
+ * Retries as the page does, but not for ever. A deleted todo (404) and a full list (409) are no failures.
  * @param {string} method @param {string} path @param {object} [body]
  */
 async function send(method, path, body) {
@@ -29,17 +32,15 @@ async function send(method, path, body) {
   throw new Error(`${method} ${path}: no node responds`);
 }
 
-/** Reads the feed until it is up to date. @returns {Promise<string[]>} */
-async function readIds() {
+/** Reads the feed's first result. @returns {Promise<{ id: string, position: string }[]>} */
+async function readTodos() {
   const options = { headers: { accept: 'text/event-stream' }, signal: AbortSignal.timeout(5000) };
-  const { body } = await fetch(`${url}/feed`, options);
+  const { body } = await fetch(`${url}/todos`, options);
   let text = '';
   for await (const chunk of body?.pipeThrough(new TextDecoderStream()) ?? []) {
     text += chunk;
-    if (text.includes('"ready":true') && text.endsWith('\n')) break;
+    const [, event] = /^data: ?(.*"result":.*)\n/m.exec(text) ?? [];
+    if (event) return JSON.parse(event).result;
   }
-  if (!text.includes('"ready":true')) throw new Error(`GET /feed: ${text}`);
-  /** @type {{ key: string, field: string }[]} */
-  const rows = [...text.matchAll(/^data: ?(.*)$/gm)].flatMap(([, event]) => JSON.parse(event).rows ?? []);
-  return rows.filter((row) => row.key === 'todo:items').map((row) => row.field);
+  throw new Error(`GET /todos: ${text}`);
 }

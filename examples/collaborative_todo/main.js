@@ -1,48 +1,33 @@
 // A todo list that all nodes share. The page in public/ writes with requests and reads from a feed.
 
-import { HttpError, NumaxError, follow, info, json, list, live, map, onPeer, peers, publish, set, turn, watch } from '@numax/sdk';
+import { HttpError, database, follow, info, live, onPeer, peers, publish, sql } from '@numax/sdk';
 
-// Ticks are stored apart from titles, so a tick on one node and an edit on another both survive.
-const items = list('todo:items');
-const done = set('todo:done');
-// The token of the request that added each todo, by the todo's id. It is a map, so that SQL can read it.
-const tokens = map('todo:tokens');
-
-const MAX_ITEMS = 500;
-const MAX_LENGTH = 200;
+const MAX_TODOS = 500;
+const MAX_TITLE_LENGTH = 200;
 
 // Tells open pages to fetch /status again.
 onPeer(() => publish('todo.peers', ''));
 
-watch(tokens, repair);
-watch(done, repair);
-
-/** Changes that arrived while the module was not running cause no call of `watch`. */
-export function init() {
-  repair();
-}
-
 export default {
   /** @param {Request} request */
   async fetch(request) {
-    const url = new URL(request.url);
-    const id = url.searchParams.get('id') ?? '';
-    switch (`${request.method} ${url.pathname}`) {
-      case 'GET /feed': // The node keeps this connection open after the handler returns.
-        follow(items);
-        follow(done);
+    const { pathname } = new URL(request.url);
+    const [, id] = /^\/todos\/([\w-]{1,64})$/.exec(pathname) ?? [];
+    switch (`${request.method} ${id ? '/todos/:id' : pathname}`) {
+      case 'GET /todos': // The node keeps this connection open after the handler returns.
+        follow(sql.live`SELECT id, title, done, position FROM todos ORDER BY position, id`, { key: 'id' });
         live.listen('todo.peers');
         break;
       case 'GET /status':
         return Response.json({ node: info.node(), peers: peers().filter((peer) => peer.state === 'alive').length });
-      case 'POST /todos':
-        add(await readJson(request));
+      case 'PUT /todos/:id':
+        add(id, await readJson(request));
         break;
-      case 'PATCH /todos':
-        update(checkedId(id), await readJson(request));
+      case 'PATCH /todos/:id':
+        update(id, await readJson(request));
         break;
-      case 'DELETE /todos':
-        remove(checkedId(id));
+      case 'DELETE /todos/:id':
+        database.execute('DELETE FROM todos WHERE id = ?', id);
         break;
       default:
         throw new HttpError(404, 'Not found.');
@@ -51,58 +36,25 @@ export default {
   },
 };
 
-/**
- * The client chooses a unique token, so that a retry on this node adds nothing. `repair` handles a retry on another node.
- * @param {Record<string, unknown>} body
- */
-function add(body) {
-  const todo = { title: text(body, 'title'), token: text(body, 'token') };
-  turn.lockHere('todo:add');
-  if ([...items].some(([, item]) => item.json().token === todo.token)) return;
-  if (items.size() >= MAX_ITEMS) throw new HttpError(409, 'The list is full. Delete a todo first.');
-  tokens.set(items.insert('last', JSON.stringify(todo)), json({ token: todo.token }));
-}
-
-/** @param {string} id @param {Record<string, unknown>} body */
-function update(id, body) {
-  const todo = items.get(id)?.json();
-  if (!todo) throw new HttpError(404, 'This todo has been deleted.');
-  if ('title' in body) items.set(id, JSON.stringify({ ...todo, title: text(body, 'title') }));
-  if ('before' in body) items.move(id, { before: checkedId(String(body.before)) });
-  if ('behind' in body) items.move(id, { behind: checkedId(String(body.behind)) });
-  if (body.done === true) done.add(id);
-  else if (body.done === false) done.remove(id);
-  else if ('done' in body) throw new HttpError(400, '"done" must be true or false.');
-}
-
 /** @param {string} id */
-function remove(id) {
-  items.remove(id);
-  done.remove(id);
-  tokens.remove(id);
+const exists = (id) => sql`SELECT id FROM todos WHERE id = ${id}`.length > 0;
+
+/** A repeat has the same id, so it adds no second todo, on any node. @param {string} id @param {Record<string, unknown>} body */
+function add(id, body) {
+  if (exists(id)) return;
+  if (sql`SELECT id FROM todos`.length >= MAX_TODOS) throw new HttpError(409, 'The list is full. Delete a todo first.');
+  database.execute('INSERT INTO todos (id, title, position) VALUES (?, ?, ?)', id, titleOf(body), positionOf(body));
 }
 
-/** Restores the rules in policy.toml after concurrent changes. Every node chooses alike, so all of them can do it at once. */
-function repair() {
-  // A retry that reached another node has added its todo again. The one with the least id stays.
-  const seen = new Set();
-  for (const [id, value] of tokens) {
-    const { token } = value.json();
-    if (seen.has(token)) remove(id);
-    seen.add(token);
-  }
-  // A todo was ticked on one node and deleted on another.
-  for (const id of done) if (!items.get(id)) done.remove(id);
-}
-
-/** The list refuses a malformed id. Uncaught, that would be a 500 response. @param {string} id */
-function checkedId(id) {
-  try {
-    items.get(id);
-    return id;
-  } catch (error) {
-    throw error instanceof NumaxError && error.code === 'invalid' ? new HttpError(400, 'The id is malformed.') : error;
-  }
+/**
+ * Writes only the columns that the request names, so a tick on one node and a new title on another both survive.
+ * @param {string} id @param {Record<string, unknown>} body
+ */
+function update(id, body) {
+  if (!exists(id)) throw new HttpError(404, 'The todo has been deleted.');
+  if ('title' in body) database.execute('UPDATE todos SET title = ? WHERE id = ?', titleOf(body), id);
+  if ('done' in body) database.execute('UPDATE todos SET done = ? WHERE id = ?', doneOf(body), id);
+  if ('position' in body) database.execute('UPDATE todos SET position = ? WHERE id = ?', positionOf(body), id);
 }
 
 /** @param {Request} request @returns {Promise<Record<string, unknown>>} */
@@ -112,9 +64,20 @@ async function readJson(request) {
   return body;
 }
 
-/** @param {Record<string, unknown>} body @param {string} name */
-function text(body, name) {
-  const value = body[name];
-  if (typeof value === 'string' && value.trim() && value.length <= MAX_LENGTH) return value.trim();
-  throw new HttpError(400, `The ${name} must be text of 1 to ${MAX_LENGTH} characters.`);
+/** @param {Record<string, unknown>} body */
+function titleOf({ title }) {
+  if (typeof title === 'string' && title.trim() && title.length <= MAX_TITLE_LENGTH) return title.trim();
+  throw new HttpError(400, `The title must be text of 1 to ${MAX_TITLE_LENGTH} characters.`);
+}
+
+/** @param {Record<string, unknown>} body */
+function doneOf({ done }) {
+  if (typeof done === 'boolean') return Number(done);
+  throw new HttpError(400, '"done" must be true or false.');
+}
+
+/** Nothing sorts between "a" and "a0", so a position never ends in 0. @param {Record<string, unknown>} body */
+function positionOf({ position }) {
+  if (typeof position === 'string' && /^[0-9a-z]{0,999}[1-9a-z]$/.test(position)) return position;
+  throw new HttpError(400, 'The position must be 1 to 1,000 digits and lower-case letters, and must not end in 0.');
 }

@@ -1,58 +1,121 @@
-// Renders the rows that the feed sends, and turns the user's actions into requests.
+// Renders the rows of the feed, and turns the user's actions into requests.
 
-import { Outbox } from './outbox.js';
+import { connect, randomId, request } from '/_numax/client.js';
+import { makeMovable } from './drag.js';
+import { between } from './position.js';
 
-/** @typedef {{ key: string, field: string, position: string, value: string | null }} Row */
+/** @typedef {{ id: string, title: string, done: number | boolean, position: string }} Todo */
 
 /** @param {string} selector @param {ParentNode} parent */
 const $ = (selector, parent = document) => /** @type {HTMLInputElement} */ (parent.querySelector(selector));
 
-/** @type {Map<string, Row>} */
-const items = new Map();
-/** @type {Map<string, Row>} */
-const done = new Map();
-const list = $('ul');
-const outbox = new Outbox((unsent, error) => {
-  $('#unsent').textContent = unsent ? `· ${unsent} not saved yet` : '';
-  if (error !== undefined) $('#error').textContent = error;
-  if (error) render();
-});
-let ready = false;
+/** A title that is being typed. A page cannot start a request reliably while it unloads, so the next page sends this. */
+const DRAFT = 'todo-draft';
 
-function connect() {
-  const feed = new WebSocket(`${location.origin.replace('http', 'ws')}/feed`);
-  feed.onmessage = ({ data }) => {
-    const event = JSON.parse(data);
-    if (event.begin) {
-      ready = false;
-      items.clear();
-      done.clear();
-    }
-    event.rows?.forEach(apply);
-    if (event.ready) ready = true;
-    if (event.ready || event.rows) render();
-    if (event.ready || event.topic || event.missed) fetchStatus();
-  };
-  feed.onclose = () => {
-    ready = false;
-    showStatus('Offline', 'Keep this page open. It saves your changes when the node is back.');
-    setTimeout(connect, 1000);
-  };
+const client = await connect({ name: 'todos' });
+/** @type {import('/_numax/client.js').Feed<Todo>} */
+const todos = client.live('todos');
+const list = $('ul');
+
+/**
+ * Stores a request in the browser, and shows its change at once. Returns false if the browser cannot store it.
+ * @param {string} method @param {string} id @param {object | undefined} body @param {import('/_numax/client.js').Change} change
+ */
+async function send(method, id, body, change) {
+  const error = await client.send(method, `todos/${id}`, body, [change]).then(() => '', ({ message }) => message);
+  $('#error').textContent = error;
+  render();
+  return !error;
 }
 
-/** @param {Row} row */
-function apply(row) {
-  const rows = row.key === 'todo:items' ? items : done;
-  if (row.value === null) rows.delete(row.field);
-  else rows.set(row.field, row);
+/** @param {string} id @param {Partial<Todo>} columns */
+const update = (id, columns) => send('PATCH', id, columns, todos.update({ id, ...columns }));
+
+const sorted = () => todos.get().rows.toSorted((a, b) => (`${a.position} ${a.id}` < `${b.position} ${b.id}` ? -1 : 1));
+
+/** Updates the elements in place, so that a remote change does not interrupt typing. */
+function render() {
+  const { loaded, waiting } = todos.get();
+  const rows = sorted();
+  const ids = new Set(rows.map(({ id }) => `todo-${id}`));
+  for (const item of list.querySelectorAll('li')) if (!ids.has(item.id)) item.remove();
+  rows.forEach((todo, index) => {
+    const item = document.getElementById(`todo-${todo.id}`) ?? createItem(todo.id);
+    // Moving the focused item would blur it, so the others move around it.
+    if (item.contains(document.activeElement)) while (list.children[index] !== item) list.append(list.children[index]);
+    else if (list.children[index] !== item) list.insertBefore(item, list.children[index] ?? null);
+    if (!item.classList.contains('editing')) $('.title', item).value = todo.title;
+    $('.done', item).checked = Boolean(todo.done);
+    $('.waiting', item).hidden = !waiting.has(todo);
+  });
+  if (rows.length) $('#count').textContent = `${rows.filter(({ done }) => done).length} of ${rows.length} done`;
+  else $('#count').textContent = loaded ? 'Nothing to do yet.' : '';
+}
+
+/** @param {string} id */
+function createItem(id) {
+  const item = document.importNode($('li', document.querySelector('template')?.content), true);
+  const title = $('.title', item);
+  item.id = `todo-${id}`;
+  title.oninput = () => {
+    item.classList.add('editing');
+    localStorage.setItem(DRAFT, JSON.stringify({ id, title: title.value.trim() }));
+  };
+  title.onblur = async () => {
+    if (!item.classList.contains('editing')) return;
+    if (title.value.trim() && !(await update(id, { title: title.value.trim() }))) return;
+    endEditing();
+  };
+  title.onkeydown = (event) => {
+    if (event.isComposing || !['Enter', 'Escape'].includes(event.key)) return;
+    event.preventDefault();
+    if (event.key === 'Escape') endEditing();
+    title.blur();
+  };
+  function endEditing() {
+    item.classList.remove('editing');
+    if (!$('.editing')) localStorage.removeItem(DRAFT);
+    render();
+  }
+  $('.done', item).onchange = () => update(id, { done: $('.done', item).checked });
+  // The second click of a double click would hit the next todo's button.
+  $('.delete', item).onclick = ({ detail }) => detail < 2 && send('DELETE', id, undefined, todos.remove(id));
+  makeMovable(item, $('.grip', item), (index) => {
+    const others = sorted().filter((todo) => todo.id !== id);
+    update(id, { position: between(others[index - 1]?.position, others[index]?.position) });
+  });
+  return item;
+}
+
+$('form').onsubmit = async (event) => {
+  event.preventDefault();
+  const todo = { id: randomId(), title: $('#new').value.trim(), position: between(sorted().at(-1)?.position) };
+  if (!todo.title) return;
+  $('#new').value = '';
+  if (!(await send('PUT', todo.id, todo, todos.put(todo)))) $('#new').value ||= todo.title;
+};
+
+/** @param {import('/_numax/client.js').OutboxSnapshot} outbox */
+function renderOutbox({ waiting, rejected }) {
+  $('#unsent').textContent = waiting.length ? `· ${waiting.length} waiting` : '';
+  $('#rejected').hidden = !rejected.length;
+  if (!rejected.length) return;
+  const [{ id, body, reply }] = rejected;
+  const { title } = JSON.parse(body ?? '{}');
+  $('#rejected span').textContent = `${title ? `“${title}”` : 'A change'} was not saved. ${reply?.text.trim()}`;
+  $('#rejected button').onclick = () => client.outbox.discard(id);
 }
 
 let statusRequests = 0;
-async function fetchStatus() {
-  const request = ++statusRequests;
-  const status = await fetch('status').then((response) => response.json()).catch(() => null);
-  if (!ready || request !== statusRequests) return;
-  if (!status) return void setTimeout(fetchStatus, 1000);
+async function renderStatus() {
+  const number = ++statusRequests;
+  const { state, error } = todos.get();
+  if (state === 'offline') return showStatus('Offline', 'Changes wait in this browser until a node responds.');
+  if (state === 'closed') return showStatus('Closed', error?.reason);
+  if (state === 'connecting') return;
+  const { json: status } = await request('GET', 'status');
+  if (number !== statusRequests) return;
+  if (!status) return void setTimeout(renderStatus, 1000);
   const node = `Node ${status.node.slice(0, 6)}`;
   if (status.peers) showStatus(`${node} · ${status.peers} ${status.peers === 1 ? 'peer' : 'peers'}`);
   else showStatus(`${node} · cut off`, 'Changes are saved here and will merge later.');
@@ -65,78 +128,18 @@ function showStatus(text, warning = '') {
   $('#hint').textContent = warning;
 }
 
-/** Updates the elements in place, so that a remote change does not interrupt typing. */
-function render() {
-  if (!ready) return;
-  for (const item of list.querySelectorAll('li')) if (!items.has(item.id)) item.remove();
-  const sorted = [...items].sort(([, a], [, b]) => (a.position < b.position ? -1 : 1));
-  sorted.forEach(([id, row], index) => {
-    const item = document.getElementById(id) ?? createItem(id);
-    // Moving the focused item would blur it, so the others move around it.
-    if (item.contains(document.activeElement)) while (list.children[index] !== item) list.append(list.children[index]);
-    else if (list.children[index] !== item) list.insertBefore(item, list.children[index] ?? null);
-    if (!item.classList.contains('editing')) $('.title', item).value = JSON.parse(String(row.value)).title;
-    $('.done', item).checked = done.has(id);
-  });
-  const finished = sorted.filter(([id]) => done.has(id)).length;
-  $('#count').textContent = items.size ? `${finished} of ${items.size} done` : 'Nothing to do yet.';
-}
+let shownState = '';
+todos.subscribe(({ state }) => {
+  render();
+  if (state !== shownState) renderStatus();
+  shownState = state;
+});
+todos.listen(renderStatus);
+client.outbox.subscribe(renderOutbox);
+$('form button').disabled = false;
 
-/** @param {string} id */
-function createItem(id) {
-  const item = document.importNode($('li', document.querySelector('template')?.content), true);
-  const [title, checkbox] = [$('.title', item), $('.done', item)];
-  const url = `todos?id=${encodeURIComponent(id)}`;
-  item.id = id;
-  title.oninput = () => item.classList.add('editing');
-  title.onblur = () => {
-    if (item.classList.contains('editing')) outbox.send('PATCH', url, { title: title.value });
-    item.classList.remove('editing');
-  };
-  title.onkeydown = (event) => {
-    if (event.isComposing || !['Enter', 'Escape'].includes(event.key)) return;
-    event.preventDefault();
-    if (event.key === 'Escape') {
-      item.classList.remove('editing');
-      render();
-    }
-    title.blur();
-  };
-  checkbox.onchange = () => outbox.send('PATCH', url, { done: checkbox.checked });
-  $('.delete', item).onclick = () => outbox.send('DELETE', url);
-  makeMovable(item, (place) => outbox.send('PATCH', url, place));
-  return item;
-}
+const draft = JSON.parse(localStorage.getItem(DRAFT) ?? '{}');
+if (!draft.title || (await update(draft.id, { title: draft.title }))) localStorage.removeItem(DRAFT);
 
-/**
- * Lets the user reorder an item by mouse, touch or keyboard.
- * @param {HTMLElement} item @param {(place: Record<string, string>) => void} move
- */
-function makeMovable(item, move) {
-  const grip = $('.grip', item);
-  const clearMarker = () => $('[data-drop]')?.removeAttribute('data-drop');
-  grip.onkeydown = (event) => {
-    if (event.key === 'ArrowUp' && item.previousElementSibling) move({ before: item.previousElementSibling.id });
-    if (event.key === 'ArrowDown' && item.nextElementSibling) move({ behind: item.nextElementSibling.id });
-    if (event.key.startsWith('Arrow')) event.preventDefault();
-  };
-  grip.onpointerdown = (event) => grip.setPointerCapture(event.pointerId);
-  grip.onpointermove = (event) => {
-    const target = document.elementFromPoint(event.clientX, event.clientY)?.closest('li');
-    if (!target || !grip.hasPointerCapture(event.pointerId)) return;
-    clearMarker();
-    if (target !== item) target.dataset.drop = target.offsetTop < item.offsetTop ? 'before' : 'behind';
-  };
-  grip.onpointerup = () => {
-    const target = $('[data-drop]');
-    if (target?.dataset.drop) move({ [target.dataset.drop]: target.id });
-  };
-  grip.onlostpointercapture = clearMarker;
-}
-
-$('form').onsubmit = (event) => {
-  event.preventDefault();
-  outbox.send('POST', 'todos', { title: $('#new').value, token: crypto.getRandomValues(new Uint32Array(3)).join('-') });
-  $('#new').value = '';
-};
-connect();
+// Browsers have service workers only with HTTPS or on localhost.
+navigator.serviceWorker?.register('service-worker.js').catch(console.warn);

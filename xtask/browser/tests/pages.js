@@ -17,15 +17,41 @@ export async function openPages(t, urls) {
     assert.deepEqual(errors, []);
   });
   return Promise.all(urls.map(async (url) => {
-    const page = await browser.newPage({ viewport: { width: 400, height: 700 } });
-    page.setDefaultTimeout(TIMEOUT);
-    page.socketsOpened = 0;
-    page.on('websocket', () => page.socketsOpened++);
-    page.on('pageerror', (error) => errors.push(error));
-    page.on('dialog', (dialog) => dialog.accept());
-    await page.goto(url);
-    return page;
+    const context = await browser.newContext({ viewport: { width: 400, height: 700 } });
+    context.setDefaultTimeout(TIMEOUT);
+    context.on('weberror', (event) => errors.push(event.error()));
+    return open(context, url);
   }));
+}
+
+/** Opens the page's address in another tab, which shares its cookies, its storage and its connections. */
+export const openTab = (page) => open(page.context(), page.url());
+
+async function open(context, url) {
+  const page = await context.newPage();
+  page.socketsOpened = 0;
+  page.on('websocket', () => page.socketsOpened++);
+  page.on('dialog', (dialog) => dialog.accept());
+  await page.goto(url);
+  return page;
+}
+
+/** Clicks twice in one place. The page has time to change in between, so the second click can hit another element. */
+export async function clickTwice(element) {
+  await element.click({ trial: true });
+  await element.hover();
+  const { mouse } = element.page();
+  for (const clickCount of [1, 2]) {
+    await mouse.down({ clickCount });
+    await mouse.up({ clickCount });
+    await sleep(300);
+  }
+}
+
+/** Whether the user can see the whole element without scrolling. */
+export async function isOnScreen(element) {
+  const box = await element.boundingBox();
+  return box?.height > 0 && box.y >= 0 && box.y + box.height <= element.page().viewportSize().height + 1;
 }
 
 /** Opens the operator's dashboard with a link that contains the token, as `numax dev` prints it. */
