@@ -23,7 +23,7 @@ def http(request: Request) -> object:
     match request.route:
         case ["GET", "events"]:
             # Pages that connect within one minute share the query.
-            follow(sql.live(AVAILABILITY, int(time.time()) // 60 * 60))
+            follow(sql.live(AVAILABILITY, int(time.time()) // 60 * 60), key="id")
             return ""
         case ["PUT", "events", event]:
             require(request, "authorization", f"Bearer {setting('ADMIN_TOKEN')}")
@@ -39,7 +39,7 @@ def http(request: Request) -> object:
             email = text(json_object(request).get("email"), "email", r"[^@\s]{1,64}@[^@\s]{1,189}")
             return {"state": seats.hold(text(event, "the event", ID), text(code, "the code", ID), email)}
         case ["GET", "bookings", event, code]:
-            follow(sql.live("SELECT state, until FROM bookings WHERE id = ?", f"{event}/{code}"))
+            follow(sql.live("SELECT id, state, until FROM bookings WHERE id = ?", f"{event}/{code}"), key="id")
             return ""
         case ["POST", "payments"]:
             require(request, "x-signature", hmac.new(setting("WEBHOOK_SECRET").encode(), request.body, "sha256").hexdigest())
