@@ -6,11 +6,14 @@ import { authFor, authWithProviderFor } from './auth.ts';
 
 const MAX_NOTE_LENGTH = 500;
 
-/** All tabs share one cookie. So the page names the user whom it shows, in case another tab has signed in as somebody else. */
+/**
+ * All tabs share one cookie, so the client names the user whom its page shows. After a 401, it keeps that user's
+ * requests until the user signs in again.
+ */
 function ownerOf(c: Context, session: { user: { id: string } } | null): string {
   if (!session) throw new HttpError(401, 'sign in first');
-  const shownUser = c.req.query('user');
-  if (shownUser && shownUser !== session.user.id) throw new HttpError(409, 'another account is signed in');
+  const shownUser = c.req.query('numax-user');
+  if (shownUser && shownUser !== session.user.id) throw new HttpError(401, 'another account is signed in');
   return session.user.id;
 }
 
@@ -24,11 +27,11 @@ app.on(['GET', 'POST'], '/api/auth/*', (c) => authFor(c.req.raw).handler(c.req.r
 
 app.get('/api/settings', (c) => c.json({ hasProvider: Boolean(env.OIDC_ISSUER) }));
 
-// An event stream. When the session is removed on any node, the node repeats this request, and the 401 closes the stream.
+// A live connection. When the session is removed on any node, the node repeats this request, and the 401 closes the connection.
 app.get('/api/notes', async (c) => {
   const owner = ownerOf(c, await authFor(c.req.raw).liveSession(c.req.raw));
-  // A live query has at most 1,000 rows. The page's ids grow with time, so these are the newest.
-  follow(sql.live`SELECT id, text FROM notes WHERE userId = ${owner} ORDER BY id DESC LIMIT 1000`);
+  // The page's ids grow with time, so these are the newest notes.
+  follow(sql.live`SELECT id, text FROM notes WHERE userId = ${owner} ORDER BY id DESC LIMIT 1000`, { key: 'id' });
   return c.body(null);
 });
 
@@ -36,7 +39,7 @@ app.get('/api/notes', async (c) => {
 app.put('/api/notes/:id{[\\w-]{1,64}}', async (c) => {
   const owner = ownerOf(c, await sessionOf(c.req.raw));
   const text = (await c.req.text()).trim();
-  if (!text || text.length > MAX_NOTE_LENGTH) throw new HttpError(400, `a note has 1 to ${MAX_NOTE_LENGTH} characters`);
+  if (!text || text.length > MAX_NOTE_LENGTH) throw new HttpError(400, `A note has 1 to ${MAX_NOTE_LENGTH} characters.`);
   database.execute(
     'INSERT INTO notes (userId, id, text) VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET text = excluded.text',
     owner, c.req.param('id'), text,

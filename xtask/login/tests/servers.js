@@ -2,6 +2,8 @@
 
 import { once } from 'node:events';
 import { createServer, request as forward } from 'node:http';
+import { connect } from 'node:net';
+import { pipeline } from 'node:stream';
 import { json, text } from 'node:stream/consumers';
 import { after } from 'node:test';
 import { exportJWK, generateKeyPair } from 'jose';
@@ -11,8 +13,9 @@ const servers = [];
 after(() => servers.forEach((server) => server.close().closeAllConnections()));
 
 /** Returns the server's origin. */
-export async function serve(handler) {
+export async function serve(handler, upgrade) {
   const server = createServer(handler);
+  if (upgrade) server.on('upgrade', upgrade);
   servers.push(server);
   await once(server.listen(0, '127.0.0.1'), 'listening');
   return `http://127.0.0.1:${server.address().port}`;
@@ -31,6 +34,11 @@ export function roundRobin(urls, used) {
     });
     response.on('close', () => outgoing.destroy());
     request.pipe(outgoing.on('error', () => response.destroy()));
+  }, (request, socket) => {
+    const node = connect(new URL(urls[count++ % urls.length]).port, '127.0.0.1');
+    const headers = Object.entries(request.headers).map(([name, value]) => `${name}: ${value}\r\n`);
+    node.write(`GET ${request.url} HTTP/1.1\r\n${headers.join('')}\r\n`);
+    pipeline(socket, node, socket, () => {});
   });
 }
 

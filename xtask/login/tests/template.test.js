@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { promisify } from 'node:util';
 import { Cluster, home, numax, withLogs } from '../../browser/tests/nodes.js';
-import { openPages, status } from '../../browser/tests/pages.js';
+import { clickTwice, openPages, openTab, status } from '../../browser/tests/pages.js';
 import { allShow, eventually } from '../../browser/tests/wait.js';
 import { SECRET } from './policy.js';
 import { mailService, openIdProvider, roundRobin } from './servers.js';
@@ -38,6 +38,7 @@ before(withLogs(async () => {
 
 const button = (page, name) => page.getByRole('button', { name, exact: true });
 const notes = (page) => page.locator('#notes span').allTextContents();
+const saved = (page) => page.locator('#notes li:not(.waiting) span').allTextContents();
 const signedInAs = async (page) => ((await page.isVisible('#user')) ? page.textContent('#user') : undefined);
 const sessionOf = (page, url) => page.request.get(`${url}/api/auth/get-session`).then((response) => response.json());
 const linkIn = (to, subject) => eventually(() => mail.messages().find((each) => each.to === to && each.subject === subject).text.match(/http\S+/)[0]);
@@ -85,7 +86,7 @@ test('a user signs up, confirms the address, and is signed out everywhere', with
   await converged();
   const cookies = await phone.context().cookies();
   await button(laptop, 'Sign out everywhere').click();
-  // The phone sends no request, so only the end of its event stream can tell it.
+  // The phone sends no request, so only the end of its feed can tell it.
   await allShow([laptop, phone], status, 'You are signed out.');
   await allShow([laptop, phone], notes, []);
   if (process.env.SCREENSHOTS) await phone.screenshot({ path: join(process.env.SCREENSHOTS, 'signed-out.png') });
@@ -105,6 +106,7 @@ test("a page never shows or saves one account's note under another", withLogs(as
   await submit(page, 'Sign up', 'gil@example.com', password, /^gil@/);
   assert.equal(await page.inputValue('#add input'), '');
   await addNote(page, 'A note of Gil');
+  await allShow([page], saved, ['A note of Gil']);
 
   /** Replaces the page's cookie, as a sign-in in another tab does. */
   async function signInElsewhere(email) {
@@ -113,18 +115,59 @@ test("a page never shows or saves one account's note under another", withLogs(as
   }
   const gil = (await eventually(async () => (await sessionOf(page, origin)).user)).id;
   await signInElsewhere('fay@example.com');
-  assert.equal((await page.request.get(`${origin}/api/notes?user=${gil}`)).status(), 409);
+  assert.equal((await page.request.get(`${origin}/api/notes?numax-user=${gil}`)).status(), 401);
   await page.fill('#add input', 'A secret of Gil');
   await button(page, 'Add').click();
-  await allShow([page], status, 'The account has changed in another tab. Your change was not saved.');
-  assert.deepEqual([await signedInAs(page), await page.inputValue('#add input')], ['fay@example.com', '']);
+  await allShow([page], status, 'The account has changed in another tab. Your last changes will be saved when you sign in again.');
+  await allShow([page], signedInAs, 'fay@example.com');
+  assert.equal(await page.inputValue('#add input'), '');
   await addNote(page, 'A note of Fay');
-  await allShow([page], notes, ['A note of Fay']);
+  await allShow([page], saved, ['A note of Fay']);
 
   await signInElsewhere('gil@example.com');
   await button(page, 'Sign out everywhere').click();
   await allShow([page], signedInAs, 'gil@example.com');
-  await allShow([page], notes, ['A note of Gil']);
+  await allShow([page], saved, ['A note of Gil', 'A secret of Gil']);
+
+  // A sign-in in another tab changes this one too.
+  const tab = await openTab(page);
+  await button(tab, 'Sign out').click();
+  await allShow([tab, page], status, 'You are signed out.');
+  await submit(page, 'Sign in', 'fay@example.com', password, /^fay@/);
+  await submit(tab, 'Sign in', 'gil@example.com', password, /^gil@/);
+  await allShow([page], status, 'The account has changed in another tab.');
+  await allShow([page, tab], notes, ['A note of Gil', 'A secret of Gil']);
+}));
+
+test('a double click has one effect, seven tabs work, and failures get plain messages', withLogs(async (t) => {
+  const [page] = await openPages(t, [origin]);
+  const [email, password] = ['hal@example.com', 'correct horse'];
+  for (const name of ['Sign up', 'Sign in', 'Forgot password']) await submit(page, name, 'x@y', password, /^Enter a whole e-mail address/);
+  await page.context().setOffline(true);
+  await submit(page, 'Sign up', email, password, /^The server did not respond\. Check your connection/);
+  await page.context().setOffline(false);
+
+  const posted = [];
+  page.on('request', (request) => request.method() === 'POST' && posted.push(new URL(request.url()).pathname));
+  await clickTwice(button(page, 'Sign up'));
+  await allShow([page], signedInAs, email);
+  assert.deepEqual([posted, await status(page)], [['/api/auth/sign-up/email'], '']);
+
+  const tabs = [page];
+  while (tabs.length < 7) tabs.push(await openTab(page));
+  await tabs[6].fill('#add input', 'once');
+  await clickTwice(button(tabs[6], 'Add'));
+  await addNote(tabs[6], 'then');
+  await allShow(tabs, saved, ['once', 'then']);
+  for (const tab of tabs.slice(1)) await tab.close();
+
+  await page.context().setOffline(true);
+  await addNote(page, 'offline');
+  await allShow([page], (each) => each.textContent('#connection'), 'The server is not available. Your changes wait in this browser.');
+  assert.deepEqual([await notes(page), await saved(page)], [['once', 'then', 'offline'], ['once', 'then']]);
+  await page.context().setOffline(false);
+  await clickTwice(button(page, 'Remove').first());
+  await allShow([page], saved, ['then', 'offline']);
 }));
 
 test('a user signs in through the provider, and is signed out everywhere', withLogs(async (t) => {
@@ -164,8 +207,12 @@ test('a reset link works in the page, and once across nodes', withLogs(async (t)
   };
   await page.goto(await tokenFor('carol@example.com'));
   await page.fill('[name=newPassword]', 'a new password');
-  await button(page, 'Set password').click();
+  let resets = 0;
+  page.on('request', (request) => request.url().endsWith('/reset-password') && resets++);
+  // Two separate clicks, the second while the first request runs.
+  await button(page, 'Set password').evaluate((element) => [element.click(), element.click()]);
   await allShow([page], status, 'Your password is changed.');
+  assert.equal(resets, 1);
   await submit(page, 'Sign in', 'carol@example.com', 'a new password', /^carol@/);
   await button(page, 'Sign out').click();
 
