@@ -92,6 +92,16 @@ func Follow(statement string, parameters ...any) error {
 	return withCause(host.Follow(statement, values), values)
 }
 
+// FollowKeyed is like Follow, for at most 10,000 rows. After the first result, the client receives only the rows that differ.
+// key names the column that identifies a row. It is numax.ErrInvalid unless each row has another integer, text or blob there.
+func FollowKeyed(key, statement string, parameters ...any) error {
+	values, err := cells.BindAll(parameters)
+	if err != nil {
+		return err
+	}
+	return withCause(host.FollowKeyed(statement, values, key), values)
+}
+
 // withCause records whether an error is the query's or a parameter's, for the status of the response.
 func withCause(err error, parameters []host.Value) error {
 	if err == nil {

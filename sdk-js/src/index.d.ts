@@ -262,7 +262,7 @@ export interface Sql {
   <Row = Record<string, SqlValue>>(statement: TemplateStringsArray, ...parameters: SqlParameter[]): Row[];
   /** Runs a query, and returns one array for each row, so columns can have the same name. This is also a tagged template. */
   values<Row extends unknown[] = SqlValue[]>(statement: string | TemplateStringsArray, ...parameters: SqlParameter[]): Row[];
-  /** Names a query of at most 1,000 rows for {@link follow}. This is also a tagged template. */
+  /** Names a query for {@link follow}. This is also a tagged template. */
   live(statement: string | TemplateStringsArray, ...parameters: SqlParameter[]): LiveQuery;
   /**
    * Turns a user's text into a value for `MATCH` that finds the rows with all of its words. The last word can be the start of a
@@ -546,8 +546,12 @@ export function queue<T = any>(name: string, handler: (payload: T, job: Job) => 
 
 /** Streams these values to who asked, when the answer is a success: all first, then what changes. */
 export function follow(values: Named, options?: { news?: boolean }): void;
-/** Streams the result of a query, and the whole result again whenever it differs. Events number a request's queries from 0. */
-export function follow(query: LiveQuery): void;
+/**
+ * Streams the result of a query, and then its changes. Events number a request's queries from 0.
+ * `key` names the column that identifies a row: the client then receives only the rows that differ, of up to 10,000.
+ * Without it, the client receives the whole result of up to 1,000 rows again.
+ */
+export function follow(query: LiveQuery, options?: { key?: string }): void;
 /** More of what can become of a connection. */
 export const live: {
   /** Makes the WebSocket an editor of this document. */
@@ -600,7 +604,7 @@ export const passwords: {
 
 /**
  * Sends a request to an origin under `network.outbound` in the policy, which ends the turn, and gives the whole answer. Redirects are
- * followed only with the option `redirect: 'follow'`. Each hop may take `timeout` milliseconds, by default 30,000. Errors are `denied`,
- * `invalid` and `unavailable`, or the reason of `signal`. To stream a body, use the global `fetch`.
+ * followed only with the option `redirect: 'follow'`. Each hop may take `timeout` milliseconds, by default 30,000 unless the option
+ * `signal` is given. Errors are `denied`, `invalid` and `unavailable`, or the reason of `signal`. To stream a body, use the global `fetch`.
  */
 export function fetch(url: string | URL | Request, init?: RequestInit & { timeout?: number }): Promise<Response>;

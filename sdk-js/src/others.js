@@ -38,8 +38,9 @@ export function* inTurns(items) {
   }
 }
 
-export function follow(values, { news = false } = {}) {
-  if (values?.[FOLLOW]) return values[FOLLOW]();
+export function follow(values, { news = false, key } = {}) {
+  if (values?.[FOLLOW]) return values[FOLLOW](key);
+  if (key !== undefined) throw new TypeError('only a live query has a key');
   const { family, pattern } = named(values);
   // The host takes a pattern, and a key may contain a user's input.
   if (values.key?.endsWith('*')) {
@@ -78,12 +79,14 @@ export const passwords = {
 };
 
 export async function fetch(url, init) {
-  const timeout = init?.timeout ?? 30_000;
-  if (!(timeout > 0 && timeout <= 2 ** 31)) throw new NumaxError('invalid', `a timeout of ${timeout} ms`);
+  // Every Request has a signal, so only an option replaces the default timeout.
+  const hasSignal = init?.signal && !(init instanceof Request);
+  const timeout = init?.timeout ?? (hasSignal ? undefined : 30_000);
+  if (timeout !== undefined && !(timeout > 0 && timeout <= 2 ** 31)) throw new NumaxError('invalid', `a timeout of ${timeout} ms`);
   const request = new Request(url, init);
   // Every Request says 'follow' by default, so only an option asks for that.
   const asked = request.redirect !== 'follow' || (!(init instanceof Request) && init?.redirect === 'follow');
-  return call(send, asked ? request : new Request(request, { redirect: 'manual' }), Math.ceil(timeout));
+  return call(send, asked ? request : new Request(request, { redirect: 'manual' }), timeout && Math.ceil(timeout));
 }
 
 const settings = () => call(host.variables);

@@ -8,10 +8,10 @@ import { FOLLOW, string } from './values.js';
 /** @import { Cell } from './cells.js' */
 /** @import { SqlValue } from './index.js' */
 
-/** @type {(f: Function, text: string, cells: Cell[]) => any} */
-function run(f, text, cells) {
+/** @type {(f: Function, text: string, cells: Cell[], key?: string) => any} */
+function run(f, text, cells, key) {
   try {
-    return call(f, text, cells);
+    return key === undefined ? call(f, text, cells) : call(f, text, cells, key);
   } catch (error) {
     throw queryError(error, cells.map(({ val }) => val));
   }
@@ -44,7 +44,12 @@ function values(statement, ...parameters) {
  */
 function live(statement, ...parameters) {
   const [text, cells] = [textOf(statement), parameters.map(toCell)];
-  return { statement: text, parameters, [FOLLOW]: () => run(host.sql.follow, text, cells) };
+  /** @param {unknown} [key] */
+  function follow(key) {
+    if (key === undefined) run(host.sql.follow, text, cells);
+    else run(host.sql.followKeyed, text, cells, string(key, 'the key of a live query'));
+  }
+  return { statement: text, parameters, [FOLLOW]: follow };
 }
 
 /** @param {string} text */

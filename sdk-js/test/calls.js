@@ -62,6 +62,7 @@ const others = {
   sql: {
     query: (text, values) => sql(text, ...parameters(values)).map(row),
     follow: (text, values) => numax.follow(sql.live(text, ...parameters(values))),
+    followKeyed: (text, values, key) => numax.follow(sql.live(text, ...parameters(values)), { key }),
   },
   expiring: {
     get: (key) => expiring(key).get(),

@@ -80,13 +80,16 @@ def in_turns(items: Iterable[T]) -> Iterator[T]:
             turn.commit()
 
 
-def follow(values: Named | LiveQuery, news: bool = False) -> None:
+def follow(values: Named | LiveQuery, news: bool = False, *, key: str | None = None) -> None:
     """Streams these values to who asked, when the answer is a success: all first, then what changes.
 
-    For `sql.live(…)` it streams the result, and the whole result again whenever it differs."""
+    For `sql.live(…)` it streams the result, and then its changes. `key` names the column that identifies a row: the client then
+    receives only the rows that differ, of up to 10,000. Without it, the client receives the whole result of up to 1,000 rows again."""
     if isinstance(values, LiveQuery):
-        values._follow()
+        values._follow(key)
         return
+    if key is not None:
+        raise TypeError("only a live query has a key")
     # The host takes a pattern, and a key may contain a user's input.
     if values.key.endswith("*"):
         raise Invalid("the key ends in *, so it would select other keys too; to follow a prefix, use Maps(prefix) or the like")

@@ -45,10 +45,10 @@ def _cells(row: list[Any]) -> list[Any]:
     return [getattr(cell, "value", None) for cell in row]
 
 
-def _run(function: Any, statement: str, parameters: tuple[Parameter, ...]) -> Any:
+def _run(function: Any, statement: str, parameters: tuple[Parameter, ...], *more: str) -> Any:
     arguments = _arguments(statement, parameters)
     try:
-        return call(function, *arguments)
+        return call(function, *arguments, *more)
     except Invalid as error:
         query_error(error, parameters)
         raise
@@ -60,8 +60,11 @@ class LiveQuery(NamedTuple):
     statement: str
     parameters: tuple[Parameter, ...]
 
-    def _follow(self) -> None:
-        _run(_host.sql.follow, self.statement, self.parameters)
+    def _follow(self, key: str | None) -> None:
+        if key is None:
+            _run(_host.sql.follow, self.statement, self.parameters)
+        else:
+            _run(_host.sql.follow_keyed, self.statement, self.parameters, text(key, "the key of a live query"))
 
 
 class Sql:
@@ -83,7 +86,7 @@ class Sql:
         return [dict(zip(columns, _cells(row), strict=True)) for row in result.rows]
 
     def live(self, statement: str, *parameters: Parameter) -> LiveQuery:
-        """Names a query of at most 1,000 rows for `follow`."""
+        """Names a query for `follow`."""
         return LiveQuery(statement, parameters)
 
     def search_terms(self, text: str) -> str:

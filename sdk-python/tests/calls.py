@@ -70,7 +70,11 @@ OTHERS: dict[str, Any] = {
     "local": numax.local, "info": numax.info, "passwords": numax.passwords,
     "turn": SimpleNamespace(**{**vars(numax.turn), "once": lambda key, ms: numax.turn.once(key, remember=ms / 1000)}),
     "cluster": SimpleNamespace(peers=numax.peers),
-    "sql": SimpleNamespace(query=query, follow=lambda statement, values: numax.follow(numax.sql.live(statement, *values))),
+    "sql": SimpleNamespace(
+        query=query,
+        follow=lambda statement, values: numax.follow(numax.sql.live(statement, *values)),
+        follow_keyed=lambda statement, values, key: numax.follow(numax.sql.live(statement, *values), key=key),
+    ),
     "expiring": SimpleNamespace(
         get=lambda key: numax.Expiring(key).get(),
         set=lambda key, x, ms: numax.Expiring(key).set(x, ttl=ms / 1000),

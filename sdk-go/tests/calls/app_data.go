@@ -20,7 +20,10 @@ import (
 
 // appData has the functions of sql, expiring, claims and blobs.
 var appData = map[string]any{
-	"sql.query":    query,
+	"sql.query": query,
+	"sql.follow-keyed": func(text string, values []parameter, key string) error {
+		return sql.FollowKeyed(key, text, parameters(values)...)
+	},
 	"sql.follow":   func(text string, values []parameter) error { return sql.Follow(text, parameters(values)...) },
 	"expiring.get": expiring.Get, "expiring.set": expiring.Set, "expiring.remove": expiring.Remove,
 	"expiring.increment": expiring.Increment, "expiring.count": expiring.Count,

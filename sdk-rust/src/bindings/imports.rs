@@ -10693,6 +10693,212 @@ pub mod numax {
                     result21
                 }
             }
+            #[allow(unused_unsafe, clippy::all)]
+            /// Like `follow`, for at most 10,000 rows. After the first result, the client receives only the rows that differ. `key` names the
+            /// column that identifies a row. `invalid` unless each row has another integer, text or blob in it.
+            #[allow(async_fn_in_trait)]
+            pub fn follow_keyed(
+                statement: &str,
+                parameters: &[Value],
+                key: &str,
+            ) -> ::core::result::Result<(), Error> {
+                unsafe {
+                    #[cfg_attr(target_pointer_width = "64", repr(align(8)))]
+                    #[cfg_attr(target_pointer_width = "32", repr(align(4)))]
+                    struct RetArea(
+                        [::core::mem::MaybeUninit<
+                            u8,
+                        >; 4 * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let mut ret_area = RetArea(
+                        [::core::mem::MaybeUninit::uninit(); 4
+                            * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let vec0 = statement;
+                    let ptr0 = vec0.as_ptr().cast::<u8>();
+                    let len0 = vec0.len();
+                    let vec3 = parameters;
+                    let len3 = vec3.len();
+                    let layout3 = _rt::alloc::Layout::from_size_align(
+                            vec3.len() * (8 + 2 * ::core::mem::size_of::<*const u8>()),
+                            8,
+                        )
+                        .unwrap();
+                    let (result3, _cleanup3) = ::numax::rt::Cleanup::new(layout3);
+                    for (i, e) in vec3.into_iter().enumerate() {
+                        let base = result3
+                            .add(i * (8 + 2 * ::core::mem::size_of::<*const u8>()));
+                        {
+                            match e {
+                                Value::Null => {
+                                    *base.add(0).cast::<u8>() = (0i32) as u8;
+                                }
+                                Value::Integer(e) => {
+                                    *base.add(0).cast::<u8>() = (1i32) as u8;
+                                    *base.add(8).cast::<i64>() = _rt::as_i64(e);
+                                }
+                                Value::Real(e) => {
+                                    *base.add(0).cast::<u8>() = (2i32) as u8;
+                                    *base.add(8).cast::<f64>() = _rt::as_f64(e);
+                                }
+                                Value::Text(e) => {
+                                    *base.add(0).cast::<u8>() = (3i32) as u8;
+                                    let vec1 = e;
+                                    let ptr1 = vec1.as_ptr().cast::<u8>();
+                                    let len1 = vec1.len();
+                                    *base
+                                        .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                        .cast::<usize>() = len1;
+                                    *base.add(8).cast::<*mut u8>() = ptr1.cast_mut();
+                                }
+                                Value::Blob(e) => {
+                                    *base.add(0).cast::<u8>() = (4i32) as u8;
+                                    let vec2 = e;
+                                    let ptr2 = vec2.as_ptr().cast::<u8>();
+                                    let len2 = vec2.len();
+                                    *base
+                                        .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                        .cast::<usize>() = len2;
+                                    *base.add(8).cast::<*mut u8>() = ptr2.cast_mut();
+                                }
+                            }
+                        }
+                    }
+                    let vec4 = key;
+                    let ptr4 = vec4.as_ptr().cast::<u8>();
+                    let len4 = vec4.len();
+                    let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
+                    #[cfg(target_arch = "wasm32")]
+                    #[link(wasm_import_module = "numax:runtime/sql@0.2.0")]
+                    unsafe extern "C" {
+                        #[link_name = "follow-keyed"]
+                        fn wit_import6(
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                        );
+                    }
+                    #[cfg(not(target_arch = "wasm32"))]
+                    unsafe extern "C" fn wit_import6(
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                    ) {
+                        unreachable!()
+                    }
+                    wit_import6(
+                        ptr0.cast_mut(),
+                        len0,
+                        result3,
+                        len3,
+                        ptr4.cast_mut(),
+                        len4,
+                        ptr5,
+                    );
+                    let l7 = i32::from(*ptr5.add(0).cast::<u8>());
+                    let result22 = match l7 {
+                        0 => {
+                            let e = ();
+                            Ok(e)
+                        }
+                        1 => {
+                            let e = {
+                                let l8 = i32::from(
+                                    *ptr5.add(::core::mem::size_of::<*const u8>()).cast::<u8>(),
+                                );
+                                use super::super::super::numax::runtime::common::Error as V21;
+                                let v21 = match l8 {
+                                    0 => {
+                                        let e21 = {
+                                            let l9 = *ptr5
+                                                .add(2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l10 = *ptr5
+                                                .add(3 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len11 = l10;
+                                            let bytes11 = _rt::Vec::from_raw_parts(
+                                                l9.cast(),
+                                                len11,
+                                                len11,
+                                            );
+                                            _rt::string_lift(bytes11)
+                                        };
+                                        V21::Denied(e21)
+                                    }
+                                    1 => {
+                                        let e21 = {
+                                            let l12 = *ptr5
+                                                .add(2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l13 = *ptr5
+                                                .add(3 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len14 = l13;
+                                            let bytes14 = _rt::Vec::from_raw_parts(
+                                                l12.cast(),
+                                                len14,
+                                                len14,
+                                            );
+                                            _rt::string_lift(bytes14)
+                                        };
+                                        V21::Invalid(e21)
+                                    }
+                                    2 => {
+                                        let e21 = {
+                                            let l15 = *ptr5
+                                                .add(2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l16 = *ptr5
+                                                .add(3 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len17 = l16;
+                                            let bytes17 = _rt::Vec::from_raw_parts(
+                                                l15.cast(),
+                                                len17,
+                                                len17,
+                                            );
+                                            _rt::string_lift(bytes17)
+                                        };
+                                        V21::Quota(e21)
+                                    }
+                                    n => {
+                                        debug_assert_eq!(n, 3, "invalid enum discriminant");
+                                        let e21 = {
+                                            let l18 = *ptr5
+                                                .add(2 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<*mut u8>();
+                                            let l19 = *ptr5
+                                                .add(3 * ::core::mem::size_of::<*const u8>())
+                                                .cast::<usize>();
+                                            let len20 = l19;
+                                            let bytes20 = _rt::Vec::from_raw_parts(
+                                                l18.cast(),
+                                                len20,
+                                                len20,
+                                            );
+                                            _rt::string_lift(bytes20)
+                                        };
+                                        V21::Unavailable(e21)
+                                    }
+                                };
+                                v21
+                            };
+                            Err(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                    };
+                    result22
+                }
+            }
         }
         /// The SQLite database that the module's policy declares under `[database]`. Turns that write behave as if they ran one after another
         /// on one SQLite file, except for the tables and columns that `merge` lists.
@@ -27746,8 +27952,8 @@ mod _rt {
 )]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 12629] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xd7a\x01A\x02\x01AK\x01\
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 12679] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\x89b\x01A\x02\x01AK\x01\
 B\x0a\x04\0\x08pollable\x03\x01\x01h\0\x01@\x01\x04self\x01\0\x7f\x04\0\x16[meth\
 od]pollable.ready\x01\x02\x01@\x01\x04self\x01\x01\0\x04\0\x16[method]pollable.b\
 lock\x01\x03\x01p\x01\x01py\x01@\x01\x02in\x04\0\x05\x04\0\x04poll\x01\x06\x03\0\
@@ -27940,105 +28146,106 @@ lengthy\0\x09\x04\0\x06remove\x01\x0c\x01@\x01\x03keys\0\x09\x04\0\x05clear\x01\
 \x01k\x0e\x01@\x02\x03keys\x05since\x11\0\x0f\x04\0\x04diff\x01\x12\x01@\x02\x03\
 keys\x06update\x0e\0\x09\x04\0\x0capply-update\x01\x13\x01j\x01\x03\x01\x01\x01@\
 \x01\x06within\x05\0\x14\x04\0\x04keys\x01\x15\x03\0\x18numax:runtime/docs@0.2.0\
-\x05\x14\x01B\x15\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01p}\x01q\x05\x04n\
+\x05\x14\x01B\x17\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01p}\x01q\x05\x04n\
 ull\0\0\x07integer\x01x\0\x04real\x01u\0\x04text\x01s\0\x04blob\x01\x02\0\x04\0\x05\
 value\x03\0\x03\x01ps\x01p\x04\x01p\x06\x01r\x02\x07columns\x05\x04rows\x07\x04\0\
 \x04rows\x03\0\x08\x01q\x02\x04json\x01s\0\x04rows\x01\x09\0\x04\0\x0bpacked-row\
 s\x03\0\x0a\x01j\x01\x09\x01\x01\x01@\x02\x09statements\x0aparameters\x06\0\x0c\x04\
 \0\x05query\x01\x0d\x01j\x01\x0b\x01\x01\x01@\x02\x09statements\x0aparameters\x06\
 \0\x0e\x04\0\x0cquery-packed\x01\x0f\x01j\0\x01\x01\x01@\x02\x09statements\x0apa\
-rameters\x06\0\x10\x04\0\x06follow\x01\x11\x03\0\x17numax:runtime/sql@0.2.0\x05\x15\
-\x02\x03\0\x0d\x05value\x01B\x14\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\
-\x02\x01\x16\x04\0\x05value\x03\0\x02\x01p\x03\x01p\x04\x01q\x02\x06values\x01\x05\
-\0\x04json\x01s\0\x04\0\x05cells\x03\0\x06\x01ps\x01kx\x01r\x05\x07columns\x08\x05\
-types\x08\x04rows\x07\x07changesw\x07last-id\x09\x04\0\x07changed\x03\0\x0a\x01r\
-\x02\x04codey\x07messages\x04\0\x07failure\x03\0\x0c\x01q\x02\x04done\x01\x0b\0\x06\
-failed\x01\x0d\0\x04\0\x07outcome\x03\0\x0e\x01j\x01\x0f\x01\x01\x01@\x02\x09sta\
-tements\x0aparameters\x04\0\x10\x04\0\x07execute\x01\x11\x04\0\x0eexecute-packed\
-\x01\x11\x03\0\x1cnumax:runtime/database@0.2.0\x05\x17\x01B\x11\x02\x03\x02\x01\x0b\
-\x04\0\x05error\x03\0\0\x01p}\x01k\x02\x01j\x01\x03\x01\x01\x01@\x01\x03keys\0\x04\
-\x04\0\x03get\x01\x05\x01j\0\x01\x01\x01@\x03\x03keys\x05value\x02\x06ttl-msw\0\x06\
-\x04\0\x03set\x01\x07\x01@\x01\x03keys\0\x06\x04\0\x06remove\x01\x08\x01j\x01w\x01\
-\x01\x01@\x03\x03keys\x02byw\x09window-msw\0\x09\x04\0\x09increment\x01\x0a\x01@\
-\x02\x03keys\x09window-msw\0\x09\x04\0\x05count\x01\x0b\x03\0\x1cnumax:runtime/e\
-xpiring@0.2.0\x05\x18\x01B\x0c\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01kw\x01\
-j\x01\x7f\x01\x01\x01@\x03\x03keys\x05owners\x06ttl-ms\x02\0\x03\x04\0\x05claim\x01\
-\x04\x01ks\x01j\x01\x05\x01\x01\x01@\x01\x03keys\0\x06\x04\0\x05owner\x01\x07\x01\
-@\x02\x03keys\x05owners\0\x03\x04\0\x07release\x01\x08\x03\0\x1anumax:runtime/cl\
-aims@0.2.0\x05\x19\x01B\x0c\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01p}\x01\
-ks\x01j\x01\x03\x01\x01\x01@\x04\x05queues\x07payload\x02\x08delay-msw\x03key\x03\
-\0\x04\x04\0\x07enqueue\x01\x05\x01j\x01\x7f\x01\x01\x01@\x02\x05queues\x02ids\0\
-\x06\x04\0\x06cancel\x01\x07\x01@\x02\x05queues\x03keys\0\x06\x04\0\x0acancel-ke\
-y\x01\x08\x03\0\x18numax:runtime/jobs@0.2.0\x05\x1a\x01B(\x02\x03\x02\x01\x0b\x04\
-\0\x05error\x03\0\0\x02\x03\x02\x01\x10\x04\0\x08key-page\x03\0\x02\x02\x03\x02\x01\
-\x0c\x04\0\x05range\x03\0\x04\x01w\x04\0\x09upload-id\x03\0\x06\x01r\x03\x04size\
-w\x0ccontent-types\x04etags\x04\0\x08metadata\x03\0\x08\x01ks\x01r\x02\x06inline\
-\x7f\x08filename\x0a\x04\0\x0dserve-options\x03\0\x0b\x01j\x01\x07\x01\x01\x01@\x02\
-\x03keys\x0ccontent-types\0\x0d\x04\0\x05begin\x01\x0e\x01p}\x01j\0\x01\x01\x01@\
-\x02\x06upload\x07\x05bytes\x0f\0\x10\x04\0\x06append\x01\x11\x01j\x01\x09\x01\x01\
-\x01@\x01\x06upload\x07\0\x12\x04\0\x06finish\x01\x13\x01@\x01\x06upload\x07\x01\
-\0\x04\0\x05abort\x01\x14\x01k\x09\x01j\x01\x15\x01\x01\x01@\x01\x03keys\0\x16\x04\
-\0\x04stat\x01\x17\x01j\x01\x0f\x01\x01\x01@\x04\x03keys\x04etags\x06offsetw\x06\
-lengthy\0\x18\x04\0\x04read\x01\x19\x01@\x01\x03keys\0\x10\x04\0\x06remove\x01\x1a\
-\x01j\x01\x03\x01\x01\x01@\x01\x06within\x05\0\x1b\x04\0\x04keys\x01\x1c\x01j\x01\
-\x0a\x01\x01\x01@\x02\x03keys\x07options\x0c\0\x1d\x04\0\x05serve\x01\x1e\x03\0\x19\
-numax:runtime/blobs@0.2.0\x05\x1b\x01B\x20\x02\x03\x02\x01\x0b\x04\0\x05error\x03\
-\0\0\x02\x03\x02\x01\x0c\x04\0\x05range\x03\0\x02\x01p}\x01o\x02s\x04\x01p\x05\x01\
-ks\x01r\x02\x07entries\x06\x04next\x07\x04\0\x04page\x03\0\x08\x01k\x04\x01j\x01\
-\x0a\x01\x01\x01@\x01\x03keys\0\x0b\x04\0\x03get\x01\x0c\x01ps\x01p\x0a\x01j\x01\
-\x0e\x01\x01\x01@\x01\x04keys\x0d\0\x0f\x04\0\x08get-many\x01\x10\x01j\x01\x7f\x01\
-\x01\x01@\x01\x03keys\0\x11\x04\0\x08contains\x01\x12\x01j\0\x01\x01\x01@\x02\x03\
-keys\x05value\x04\0\x13\x04\0\x03set\x01\x14\x01@\x01\x03keys\0\x13\x04\0\x06rem\
-ove\x01\x15\x01j\x01\x09\x01\x01\x01@\x01\x06within\x03\0\x16\x04\0\x07entries\x01\
-\x17\x01@\x01\x06within\x03\0\x11\x04\0\x05clear\x01\x18\x03\0\x19numax:runtime/\
-local@0.2.0\x05\x1c\x01B\x10\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01j\0\x01\
-\x01\x01@\x01\x04names\0\x02\x04\0\x09lock-here\x01\x03\x01@\0\x01\0\x04\0\x06co\
-mmit\x01\x04\x04\0\x08rollback\x01\x04\x01@\0\0}\x04\0\x05usage\x01\x05\x01ps\x01\
-@\x01\x05names\x06\0\x02\x04\0\x04lock\x01\x07\x01j\x01\x7f\x01\x01\x01@\x02\x03\
-keys\x0bremember-msw\0\x08\x04\0\x04once\x01\x09\x03\0\x18numax:runtime/turn@0.2\
-.0\x05\x1d\x02\x03\0\x05\x06family\x02\x03\0\x05\x07node-id\x01B\x0d\x02\x03\x02\
-\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x1e\x04\0\x06family\x03\0\x02\x02\
-\x03\x02\x01\x1f\x04\0\x07node-id\x03\0\x04\x01ps\x01k\x05\x01r\x06\x06family\x03\
-\x03keys\x07entries\x06\x07removed\x7f\x06remote\x7f\x04node\x07\x04\0\x06change\
-\x03\0\x08\x01j\0\x01\x01\x01@\x02\x06family\x03\x04keyss\0\x0a\x04\0\x05watch\x01\
-\x0b\x03\0\x1bnumax:runtime/changes@0.2.0\x05\x20\x01B\x0e\x02\x03\x02\x01\x0b\x04\
-\0\x05error\x03\0\0\x02\x03\x02\x01\x1e\x04\0\x06family\x03\0\x02\x01j\0\x01\x01\
-\x01@\x03\x06family\x03\x04keyss\x04news\x7f\0\x04\x04\0\x06follow\x01\x05\x01@\x03\
-\x03keys\x05write\x7f\x04names\0\x04\x04\0\x04edit\x01\x06\x01@\x02\x06topicss\x04\
-send\x7f\0\x04\x04\0\x06listen\x01\x07\x01ks\x01@\x03\x06family\x03\x03keys\x05e\
-ntry\x08\0\x04\x04\0\x07recheck\x01\x09\x03\0\x18numax:runtime/live@0.2.0\x05!\x01\
-B\x09\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01m\x02\x08one-node\x0aevery-n\
-ode\x04\0\x05scope\x03\0\x02\x01j\0\x01\x01\x01@\x02\x04names\x09period-msy\0\x04\
-\x04\0\x05every\x01\x05\x01@\x03\x04names\x0aexpressions\x05scope\x03\0\x04\x04\0\
-\x04cron\x01\x06\x03\0\x1anumax:runtime/timers@0.2.0\x05\"\x01B\x0c\x02\x03\x02\x01\
-\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x1f\x04\0\x07node-id\x03\0\x02\x01p}\
-\x01r\x03\x05topics\x07payload\x04\x04node\x03\x04\0\x07message\x03\0\x05\x01j\0\
-\x01\x01\x01@\x02\x05topics\x07payload\x04\0\x07\x04\0\x07publish\x01\x08\x01@\x01\
-\x06topicss\0\x07\x04\0\x09subscribe\x01\x09\x03\0\x1dnumax:runtime/messaging@0.\
-2.0\x05#\x01B\x0e\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x1f\
-\x04\0\x07node-id\x03\0\x02\x01m\x04\x05alive\x07suspect\x04dead\x04left\x04\0\x0a\
-peer-state\x03\0\x04\x01ps\x01kw\x01r\x05\x02id\x03\x04names\x09addresses\x06\x05\
-state\x05\x0artt-micros\x07\x04\0\x04peer\x03\0\x08\x01p\x09\x01j\x01\x0a\x01\x01\
-\x01@\0\0\x0b\x04\0\x05peers\x01\x0c\x03\0\x1bnumax:runtime/cluster@0.2.0\x05$\x01\
-B\x0f\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x1f\x04\0\x07no\
-de-id\x03\0\x02\x01@\0\0s\x04\0\x04name\x01\x04\x01ps\x01@\0\0\x05\x04\0\x06gran\
-ts\x01\x06\x01j\x01\x03\x01\x01\x01@\0\0\x07\x04\0\x04node\x01\x08\x01ks\x01@\0\0\
-\x09\x04\0\x0eclient-address\x01\x0a\x03\0\x18numax:runtime/info@0.2.0\x05%\x01B\
-\x08\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01j\x01s\x01\x01\x01@\x01\x08pa\
-sswords\0\x02\x04\0\x04hash\x01\x03\x01j\x01\x7f\x01\x01\x01@\x02\x08passwords\x04\
-hashs\0\x04\x04\0\x06verify\x01\x05\x03\0\x1dnumax:runtime/passwords@0.2.0\x05&\x01\
-B\x0a\x01o\x02ss\x01p\0\x01@\0\0\x01\x04\0\x0fget-environment\x01\x02\x01ps\x01@\
-\0\0\x03\x04\0\x0dget-arguments\x01\x04\x01ks\x01@\0\0\x05\x04\0\x0binitial-cwd\x01\
-\x06\x03\0\x1bwasi:cli/environment@0.2.12\x05'\x02\x03\0\x04\x10outgoing-request\
-\x02\x03\0\x04\x0frequest-options\x02\x03\0\x04\x18future-incoming-response\x02\x03\
-\0\x04\x0aerror-code\x01B\x0f\x02\x03\x02\x01(\x04\0\x10outgoing-request\x03\0\0\
-\x02\x03\x02\x01)\x04\0\x0frequest-options\x03\0\x02\x02\x03\x02\x01*\x04\0\x18f\
-uture-incoming-response\x03\0\x04\x02\x03\x02\x01+\x04\0\x0aerror-code\x03\0\x06\
-\x01i\x01\x01i\x03\x01k\x09\x01i\x05\x01j\x01\x0b\x01\x07\x01@\x02\x07request\x08\
-\x07options\x0a\0\x0c\x04\0\x06handle\x01\x0d\x03\0!wasi:http/outgoing-handler@0\
-.2.12\x05,\x04\0\x11numax:sdk/imports\x04\0\x0b\x0d\x01\0\x07imports\x03\0\0\0G\x09\
-producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.258.3\x10wit-bindgen-rus\
-t\x060.61.1";
+rameters\x06\0\x10\x04\0\x06follow\x01\x11\x01@\x03\x09statements\x0aparameters\x06\
+\x03keys\0\x10\x04\0\x0cfollow-keyed\x01\x12\x03\0\x17numax:runtime/sql@0.2.0\x05\
+\x15\x02\x03\0\x0d\x05value\x01B\x14\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\
+\x03\x02\x01\x16\x04\0\x05value\x03\0\x02\x01p\x03\x01p\x04\x01q\x02\x06values\x01\
+\x05\0\x04json\x01s\0\x04\0\x05cells\x03\0\x06\x01ps\x01kx\x01r\x05\x07columns\x08\
+\x05types\x08\x04rows\x07\x07changesw\x07last-id\x09\x04\0\x07changed\x03\0\x0a\x01\
+r\x02\x04codey\x07messages\x04\0\x07failure\x03\0\x0c\x01q\x02\x04done\x01\x0b\0\
+\x06failed\x01\x0d\0\x04\0\x07outcome\x03\0\x0e\x01j\x01\x0f\x01\x01\x01@\x02\x09\
+statements\x0aparameters\x04\0\x10\x04\0\x07execute\x01\x11\x04\0\x0eexecute-pac\
+ked\x01\x11\x03\0\x1cnumax:runtime/database@0.2.0\x05\x17\x01B\x11\x02\x03\x02\x01\
+\x0b\x04\0\x05error\x03\0\0\x01p}\x01k\x02\x01j\x01\x03\x01\x01\x01@\x01\x03keys\
+\0\x04\x04\0\x03get\x01\x05\x01j\0\x01\x01\x01@\x03\x03keys\x05value\x02\x06ttl-\
+msw\0\x06\x04\0\x03set\x01\x07\x01@\x01\x03keys\0\x06\x04\0\x06remove\x01\x08\x01\
+j\x01w\x01\x01\x01@\x03\x03keys\x02byw\x09window-msw\0\x09\x04\0\x09increment\x01\
+\x0a\x01@\x02\x03keys\x09window-msw\0\x09\x04\0\x05count\x01\x0b\x03\0\x1cnumax:\
+runtime/expiring@0.2.0\x05\x18\x01B\x0c\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\
+\0\x01kw\x01j\x01\x7f\x01\x01\x01@\x03\x03keys\x05owners\x06ttl-ms\x02\0\x03\x04\
+\0\x05claim\x01\x04\x01ks\x01j\x01\x05\x01\x01\x01@\x01\x03keys\0\x06\x04\0\x05o\
+wner\x01\x07\x01@\x02\x03keys\x05owners\0\x03\x04\0\x07release\x01\x08\x03\0\x1a\
+numax:runtime/claims@0.2.0\x05\x19\x01B\x0c\x02\x03\x02\x01\x0b\x04\0\x05error\x03\
+\0\0\x01p}\x01ks\x01j\x01\x03\x01\x01\x01@\x04\x05queues\x07payload\x02\x08delay\
+-msw\x03key\x03\0\x04\x04\0\x07enqueue\x01\x05\x01j\x01\x7f\x01\x01\x01@\x02\x05\
+queues\x02ids\0\x06\x04\0\x06cancel\x01\x07\x01@\x02\x05queues\x03keys\0\x06\x04\
+\0\x0acancel-key\x01\x08\x03\0\x18numax:runtime/jobs@0.2.0\x05\x1a\x01B(\x02\x03\
+\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x10\x04\0\x08key-page\x03\0\x02\
+\x02\x03\x02\x01\x0c\x04\0\x05range\x03\0\x04\x01w\x04\0\x09upload-id\x03\0\x06\x01\
+r\x03\x04sizew\x0ccontent-types\x04etags\x04\0\x08metadata\x03\0\x08\x01ks\x01r\x02\
+\x06inline\x7f\x08filename\x0a\x04\0\x0dserve-options\x03\0\x0b\x01j\x01\x07\x01\
+\x01\x01@\x02\x03keys\x0ccontent-types\0\x0d\x04\0\x05begin\x01\x0e\x01p}\x01j\0\
+\x01\x01\x01@\x02\x06upload\x07\x05bytes\x0f\0\x10\x04\0\x06append\x01\x11\x01j\x01\
+\x09\x01\x01\x01@\x01\x06upload\x07\0\x12\x04\0\x06finish\x01\x13\x01@\x01\x06up\
+load\x07\x01\0\x04\0\x05abort\x01\x14\x01k\x09\x01j\x01\x15\x01\x01\x01@\x01\x03\
+keys\0\x16\x04\0\x04stat\x01\x17\x01j\x01\x0f\x01\x01\x01@\x04\x03keys\x04etags\x06\
+offsetw\x06lengthy\0\x18\x04\0\x04read\x01\x19\x01@\x01\x03keys\0\x10\x04\0\x06r\
+emove\x01\x1a\x01j\x01\x03\x01\x01\x01@\x01\x06within\x05\0\x1b\x04\0\x04keys\x01\
+\x1c\x01j\x01\x0a\x01\x01\x01@\x02\x03keys\x07options\x0c\0\x1d\x04\0\x05serve\x01\
+\x1e\x03\0\x19numax:runtime/blobs@0.2.0\x05\x1b\x01B\x20\x02\x03\x02\x01\x0b\x04\
+\0\x05error\x03\0\0\x02\x03\x02\x01\x0c\x04\0\x05range\x03\0\x02\x01p}\x01o\x02s\
+\x04\x01p\x05\x01ks\x01r\x02\x07entries\x06\x04next\x07\x04\0\x04page\x03\0\x08\x01\
+k\x04\x01j\x01\x0a\x01\x01\x01@\x01\x03keys\0\x0b\x04\0\x03get\x01\x0c\x01ps\x01\
+p\x0a\x01j\x01\x0e\x01\x01\x01@\x01\x04keys\x0d\0\x0f\x04\0\x08get-many\x01\x10\x01\
+j\x01\x7f\x01\x01\x01@\x01\x03keys\0\x11\x04\0\x08contains\x01\x12\x01j\0\x01\x01\
+\x01@\x02\x03keys\x05value\x04\0\x13\x04\0\x03set\x01\x14\x01@\x01\x03keys\0\x13\
+\x04\0\x06remove\x01\x15\x01j\x01\x09\x01\x01\x01@\x01\x06within\x03\0\x16\x04\0\
+\x07entries\x01\x17\x01@\x01\x06within\x03\0\x11\x04\0\x05clear\x01\x18\x03\0\x19\
+numax:runtime/local@0.2.0\x05\x1c\x01B\x10\x02\x03\x02\x01\x0b\x04\0\x05error\x03\
+\0\0\x01j\0\x01\x01\x01@\x01\x04names\0\x02\x04\0\x09lock-here\x01\x03\x01@\0\x01\
+\0\x04\0\x06commit\x01\x04\x04\0\x08rollback\x01\x04\x01@\0\0}\x04\0\x05usage\x01\
+\x05\x01ps\x01@\x01\x05names\x06\0\x02\x04\0\x04lock\x01\x07\x01j\x01\x7f\x01\x01\
+\x01@\x02\x03keys\x0bremember-msw\0\x08\x04\0\x04once\x01\x09\x03\0\x18numax:run\
+time/turn@0.2.0\x05\x1d\x02\x03\0\x05\x06family\x02\x03\0\x05\x07node-id\x01B\x0d\
+\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x1e\x04\0\x06family\x03\
+\0\x02\x02\x03\x02\x01\x1f\x04\0\x07node-id\x03\0\x04\x01ps\x01k\x05\x01r\x06\x06\
+family\x03\x03keys\x07entries\x06\x07removed\x7f\x06remote\x7f\x04node\x07\x04\0\
+\x06change\x03\0\x08\x01j\0\x01\x01\x01@\x02\x06family\x03\x04keyss\0\x0a\x04\0\x05\
+watch\x01\x0b\x03\0\x1bnumax:runtime/changes@0.2.0\x05\x20\x01B\x0e\x02\x03\x02\x01\
+\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x1e\x04\0\x06family\x03\0\x02\x01j\0\
+\x01\x01\x01@\x03\x06family\x03\x04keyss\x04news\x7f\0\x04\x04\0\x06follow\x01\x05\
+\x01@\x03\x03keys\x05write\x7f\x04names\0\x04\x04\0\x04edit\x01\x06\x01@\x02\x06\
+topicss\x04send\x7f\0\x04\x04\0\x06listen\x01\x07\x01ks\x01@\x03\x06family\x03\x03\
+keys\x05entry\x08\0\x04\x04\0\x07recheck\x01\x09\x03\0\x18numax:runtime/live@0.2\
+.0\x05!\x01B\x09\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01m\x02\x08one-node\
+\x0aevery-node\x04\0\x05scope\x03\0\x02\x01j\0\x01\x01\x01@\x02\x04names\x09peri\
+od-msy\0\x04\x04\0\x05every\x01\x05\x01@\x03\x04names\x0aexpressions\x05scope\x03\
+\0\x04\x04\0\x04cron\x01\x06\x03\0\x1anumax:runtime/timers@0.2.0\x05\"\x01B\x0c\x02\
+\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\x1f\x04\0\x07node-id\x03\
+\0\x02\x01p}\x01r\x03\x05topics\x07payload\x04\x04node\x03\x04\0\x07message\x03\0\
+\x05\x01j\0\x01\x01\x01@\x02\x05topics\x07payload\x04\0\x07\x04\0\x07publish\x01\
+\x08\x01@\x01\x06topicss\0\x07\x04\0\x09subscribe\x01\x09\x03\0\x1dnumax:runtime\
+/messaging@0.2.0\x05#\x01B\x0e\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\
+\x02\x01\x1f\x04\0\x07node-id\x03\0\x02\x01m\x04\x05alive\x07suspect\x04dead\x04\
+left\x04\0\x0apeer-state\x03\0\x04\x01ps\x01kw\x01r\x05\x02id\x03\x04names\x09ad\
+dresses\x06\x05state\x05\x0artt-micros\x07\x04\0\x04peer\x03\0\x08\x01p\x09\x01j\
+\x01\x0a\x01\x01\x01@\0\0\x0b\x04\0\x05peers\x01\x0c\x03\0\x1bnumax:runtime/clus\
+ter@0.2.0\x05$\x01B\x0f\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x02\x03\x02\x01\
+\x1f\x04\0\x07node-id\x03\0\x02\x01@\0\0s\x04\0\x04name\x01\x04\x01ps\x01@\0\0\x05\
+\x04\0\x06grants\x01\x06\x01j\x01\x03\x01\x01\x01@\0\0\x07\x04\0\x04node\x01\x08\
+\x01ks\x01@\0\0\x09\x04\0\x0eclient-address\x01\x0a\x03\0\x18numax:runtime/info@\
+0.2.0\x05%\x01B\x08\x02\x03\x02\x01\x0b\x04\0\x05error\x03\0\0\x01j\x01s\x01\x01\
+\x01@\x01\x08passwords\0\x02\x04\0\x04hash\x01\x03\x01j\x01\x7f\x01\x01\x01@\x02\
+\x08passwords\x04hashs\0\x04\x04\0\x06verify\x01\x05\x03\0\x1dnumax:runtime/pass\
+words@0.2.0\x05&\x01B\x0a\x01o\x02ss\x01p\0\x01@\0\0\x01\x04\0\x0fget-environmen\
+t\x01\x02\x01ps\x01@\0\0\x03\x04\0\x0dget-arguments\x01\x04\x01ks\x01@\0\0\x05\x04\
+\0\x0binitial-cwd\x01\x06\x03\0\x1bwasi:cli/environment@0.2.12\x05'\x02\x03\0\x04\
+\x10outgoing-request\x02\x03\0\x04\x0frequest-options\x02\x03\0\x04\x18future-in\
+coming-response\x02\x03\0\x04\x0aerror-code\x01B\x0f\x02\x03\x02\x01(\x04\0\x10o\
+utgoing-request\x03\0\0\x02\x03\x02\x01)\x04\0\x0frequest-options\x03\0\x02\x02\x03\
+\x02\x01*\x04\0\x18future-incoming-response\x03\0\x04\x02\x03\x02\x01+\x04\0\x0a\
+error-code\x03\0\x06\x01i\x01\x01i\x03\x01k\x09\x01i\x05\x01j\x01\x0b\x01\x07\x01\
+@\x02\x07request\x08\x07options\x0a\0\x0c\x04\0\x06handle\x01\x0d\x03\0!wasi:htt\
+p/outgoing-handler@0.2.12\x05,\x04\0\x11numax:sdk/imports\x04\0\x0b\x0d\x01\0\x07\
+imports\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.25\
+8.3\x10wit-bindgen-rust\x060.61.1";
 #[inline(never)]
 #[doc(hidden)]
 pub fn __link_custom_section_describing_imports() {

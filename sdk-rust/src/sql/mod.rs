@@ -84,6 +84,16 @@ pub fn follow(statement: impl AsRef<str>, params: impl Params) -> Result {
     host::sql::follow(statement.as_ref(), &values).map_err(|error| with_cause(error, &values))
 }
 
+/// Like [`follow`], for at most 10,000 rows. After the first result, the client receives only the rows that differ.
+/// `key` names the column that identifies a row.
+///
+/// # Errors
+/// As for [`follow`], and `Invalid` unless each row has another integer, text or blob as its key.
+pub fn follow_keyed(statement: impl AsRef<str>, params: impl Params, key: &str) -> Result {
+    let values = params.values()?;
+    host::sql::follow_keyed(statement.as_ref(), &values, key).map_err(|error| with_cause(error, &values))
+}
+
 impl Rows {
     /// The cell of a row in the column with this name.
     pub fn get(&self, row: usize, column: &str) -> Option<&Value> {

@@ -167,6 +167,7 @@ interfaces! {
     sql {
         query(statement: &str, parameters: &[wit::sql::Value]) -> wit::sql::Rows;
         follow(statement: &str, parameters: &[wit::sql::Value]);
+        follow_keyed(statement: &str, parameters: &[wit::sql::Value], key: &str);
     }
     // The test fires the timers, so it needs their names.
     timers {

@@ -268,6 +268,7 @@ fn make(call: &str, a: &Arguments) -> Result<Value> {
         "sql" => match function {
             "query" => ok(sql::rows(a.text(0), parameters(&a.0[1]))),
             "follow" => ok(sql::follow(a.text(0), parameters(&a.0[1]))),
+            "follow-keyed" => ok(sql::follow_keyed(a.text(0), parameters(&a.0[1]), a.text(2))),
             _ => unknown(),
         },
         "expiring" => match function {

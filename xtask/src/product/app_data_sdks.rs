@@ -49,7 +49,7 @@ fn file(agent: &ureq::Agent, node: &Node) -> Result<()> {
 
 fn live_query(agent: &ureq::Agent, node: &Node) -> Result<()> {
     let follow = |query: &str| {
-        let request = agent.get(format!("http://{}/live/sql", node.http)).query("q", query);
+        let request = agent.get(format!("http://{}/live/sql", node.http)).query("q", query).query("key", "id");
         request.header("accept", "text/event-stream").call()
     };
     let refused = follow("DELETE FROM views")?;
@@ -60,6 +60,7 @@ fn live_query(agent: &ureq::Agent, node: &Node) -> Result<()> {
         for line in lines.by_ref() {
             let event: Option<Value> = line?.strip_prefix("data:").map(serde_json::from_str).transpose()?;
             if let Some(result) = event.as_ref().and_then(|event| event.get("result")) {
+                ensure!(event.as_ref().is_some_and(|event| event["key"] == "id"), "a result lacks its key");
                 ensure!(*result == wanted, "the live query sent {result}, not {wanted}");
                 return Ok(());
             }

@@ -177,14 +177,6 @@ impl WebSocket {
         self.stream.send(Message::Ping(payload)).await.map_err(io::Error::other)
     }
 
-    /// Sends an unsolicited pong, which keeps proxies from timing out and needs no response.
-    ///
-    /// # Errors
-    /// As [`WebSocket::send`].
-    pub async fn keep_alive(&mut self) -> io::Result<()> {
-        self.stream.send(Message::Pong(Bytes::new())).await.map_err(io::Error::other)
-    }
-
     /// Sends a close frame, then discards input until the client closes: unread input would reset the connection.
     ///
     /// # Errors

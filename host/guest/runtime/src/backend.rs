@@ -179,3 +179,14 @@ pub trait Backend: Send + Sync + 'static {
         None
     }
 }
+
+/// Waits until the replica has a batch. It polls, with pauses up to `max_pause`: a notice would wake every waiting client at every commit.
+pub(crate) async fn arrival(replica: &Replica, batch: numax_crdt::Dot, max_pause: std::time::Duration) {
+    // Readers see what was written here before other nodes are told of it.
+    let is_own = replica.origin() == Some(batch.origin);
+    let mut pause = std::time::Duration::from_millis(1);
+    while !is_own && !replica.reader().has(batch) {
+        tokio::time::sleep(pause).await;
+        pause = max_pause.min(pause * 2);
+    }
+}

@@ -53,6 +53,6 @@ pub use numax_sql::{
 };
 pub use reactive::{EventScript, Prepared, Reactive, ScriptError};
 pub use runtime::{QueryError, Runtime};
-pub use serve::{HttpConfig, HttpScript, HttpServer, TlsFiles};
+pub use serve::{Embedded, HttpConfig, HttpScript, HttpServer, TlsFiles};
 pub use tables::TablesStatus;
 pub use wasi::{Guarded, Paths, Stdin};

@@ -91,8 +91,7 @@ impl Node {
         if std::mem::replace(&mut self.announced, visible) < visible {
             // This fails only if the replica is closed.
             let _ = self.replica.durable().wait_for(|durable| durable.position >= visible).await;
-            // That thread sends the notices under the lock that this takes.
-            self.replica.log_stats();
+            self.replica.wait_for_notices();
         }
     }
 

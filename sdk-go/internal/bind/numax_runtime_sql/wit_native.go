@@ -32,9 +32,18 @@ func Follow(statement string, parameters []Value) (err error) {
 	return
 }
 
+func FollowKeyed(statement string, parameters []Value, key string) (err error) {
+	if err = call.Check(statement, parameters, key); err == nil {
+		defer call.Catch(&err)
+		Memory.FollowKeyed(statement, parameters, key)
+	}
+	return
+}
+
 // Memory stands in for the host.
 var Memory struct {
 	Query       func(statement string, parameters []Value) Rows
 	QueryPacked func(statement string, parameters []Value) PackedRows
 	Follow      func(statement string, parameters []Value)
+	FollowKeyed func(statement string, parameters []Value, key string)
 }

@@ -432,3 +432,110 @@ func rawFollow(statement string, parameters []Value) witTypes.Result[witTypes.Un
 	return result5
 
 }
+
+//go:wasmimport numax:runtime/sql@0.2.0 follow-keyed
+func wasm_import_follow_keyed(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr)
+
+func FollowKeyed(statement string, parameters []Value, key string) (err error) {
+	if err = call.Check(statement, parameters, key); err == nil {
+		_, err = call.Value(rawFollowKeyed(statement, parameters, key))
+	}
+	return
+}
+
+func rawFollowKeyed(statement string, parameters []Value, key string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+	pinner := witRuntime.NewPinner()
+	witFrame := witRuntime.Enter()
+	defer witRuntime.Leave(pinner, witFrame)
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (4 * 4), 4))
+	utf8 := unsafe.Pointer(unsafe.StringData(statement))
+	pinner.Pin(utf8)
+	slice := parameters
+	length := uint32(len(slice))
+	result := witRuntime.Allocate(pinner, uintptr(length*(8+2*4)), 8)
+	for index, element := range slice {
+		base := unsafe.Add(result, index*(8+2*4))
+
+		switch element.Tag() {
+		case ValueNull:
+
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(0))
+
+		case ValueInteger:
+			payload := element.Integer()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(1))
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), 8)) = payload
+
+		case ValueReal:
+			payload := element.Real()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(2))
+			*(*float64)(unsafe.Add(unsafe.Pointer(base), 8)) = payload
+
+		case ValueText:
+			payload := element.Text()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(3))
+			utf80 := unsafe.Pointer(unsafe.StringData(payload))
+			pinner.Pin(utf80)
+			*(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 1*4))) = uint32(uint32(len(payload)))
+			*(*uint32)(unsafe.Add(unsafe.Pointer(base), 8)) = uint32(uintptr(uintptr(utf80)))
+
+		case ValueBlob:
+			payload := element.Blob()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), 0)) = int8(int32(4))
+			data := unsafe.Pointer(unsafe.SliceData(payload))
+			pinner.Pin(data)
+			*(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 1*4))) = uint32(uint32(len(payload)))
+			*(*uint32)(unsafe.Add(unsafe.Pointer(base), 8)) = uint32(uintptr(uintptr(data)))
+
+		default:
+			panic("unreachable")
+		}
+
+	}
+
+	utf81 := unsafe.Pointer(unsafe.StringData(key))
+	pinner.Pin(utf81)
+	witRuntime.Calling(witFrame)
+	wasm_import_follow_keyed(uintptr(utf8), uint32(len(statement)), uintptr(result), length, uintptr(utf81), uint32(len(key)), returnArea)
+	witRuntime.Called()
+	var result5 witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+
+		result5 = witTypes.Ok[witTypes.Unit, numax_runtime_common.Error](witTypes.Unit{})
+	case 1:
+		var variant numax_runtime_common.Error
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))) {
+		case 0:
+			value := witRuntime.LiftString((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4))))
+
+			variant = numax_runtime_common.MakeErrorDenied(value)
+
+		case 1:
+			value2 := witRuntime.LiftString((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4))))
+
+			variant = numax_runtime_common.MakeErrorInvalid(value2)
+
+		case 2:
+			value3 := witRuntime.LiftString((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4))))
+
+			variant = numax_runtime_common.MakeErrorQuota(value3)
+
+		case 3:
+			value4 := witRuntime.LiftString((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4))))
+
+			variant = numax_runtime_common.MakeErrorUnavailable(value4)
+
+		default:
+			panic("unreachable")
+		}
+
+		result5 = witTypes.Err[witTypes.Unit, numax_runtime_common.Error](variant)
+	default:
+		panic("unreachable")
+	}
+	result6 := result5
+	return result6
+
+}

@@ -405,6 +405,12 @@ impl Replica {
         self.inner.applied.subscribe()
     }
 
+    /// Waits until [`Replica::applied`] has sent the notices of all batches that [`Replica::durable`] has reported. Blocks.
+    pub fn wait_for_notices(&self) {
+        // Both are sent under this lock.
+        drop(self.inner.machine.lock());
+    }
+
     /// What was written to the log since the datastore was opened. Blocks.
     pub fn log_stats(&self) -> LogStats {
         self.inner.machine.lock().core.log_stats()

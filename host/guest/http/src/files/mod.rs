@@ -3,10 +3,12 @@
 //! Only regular files inside the folder are served, wherever a name or a link leads. Hidden files are not served.
 
 mod content;
+mod embedded;
 mod media_type;
 
 pub(crate) use content::Part;
 pub use content::{Content, FileBody, Readers, send};
+pub use embedded::Embedded;
 
 use crate::log;
 use bytes::Bytes;
@@ -170,22 +172,34 @@ impl Stored {
 
     fn answer(self, headers: &HeaderMap, bodiless: bool, readers: Readers) -> io::Result<Response<FileBody>> {
         let kind = HeaderValue::from_static(media_type(&self.path));
-        let gains = numax_gzip::gains(&kind, Some(self.state.length));
-        // A range counts the bytes of the file as it is stored.
-        let is_gzip = gains && numax_gzip::is_accepted(headers) && !headers.contains_key(header::RANGE);
-        let mut response = content::answer(Stored { is_gzip, ..self }, kind, headers, bodiless, readers)?;
-        if gains {
-            numax_gzip::mark_negotiated(response.headers_mut());
-        }
-        if is_gzip && response.status() == StatusCode::OK && numax_gzip::mark_encoded(response.headers_mut())
-        {
-            response.headers_mut().remove(header::ACCEPT_RANGES);
-            response = response.map(|body| GzipBody::new(body).boxed_unsync());
-        }
-        // A browser keeps it, and asks whether it is still the same: a new version is there at once.
-        response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
-        Ok(response)
+        let length = self.state.length;
+        negotiated(|is_gzip| Stored { is_gzip, ..self }, length, kind, headers, bodiless, readers)
     }
+}
+
+/// Responds with content of this length, compressed if that gains. `content` is told whether it is sent compressed.
+fn negotiated<C: Content>(
+    content: impl FnOnce(bool) -> C,
+    length: u64,
+    kind: HeaderValue,
+    headers: &HeaderMap,
+    bodiless: bool,
+    readers: Readers,
+) -> io::Result<Response<FileBody>> {
+    let gains = numax_gzip::gains(&kind, Some(length));
+    // A range counts the bytes of the file as it is stored.
+    let is_gzip = gains && numax_gzip::is_accepted(headers) && !headers.contains_key(header::RANGE);
+    let mut response = content::answer(content(is_gzip), kind, headers, bodiless, readers)?;
+    if gains {
+        numax_gzip::mark_negotiated(response.headers_mut());
+    }
+    if is_gzip && response.status() == StatusCode::OK && numax_gzip::mark_encoded(response.headers_mut()) {
+        response.headers_mut().remove(header::ACCEPT_RANGES);
+        response = response.map(|body| GzipBody::new(body).boxed_unsync());
+    }
+    // A browser keeps it, and asks whether it is still the same: a new version is there at once.
+    response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
+    Ok(response)
 }
 
 impl Content for Stored {

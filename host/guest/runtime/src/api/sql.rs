@@ -3,7 +3,7 @@
 use super::bindings::host::sql::{Host, PackedRows, Rows, Value};
 use super::{Answer, packed};
 use crate::session::Session;
-use crate::session::live::MAX_QUERY_ROWS;
+use crate::session::followed_query::FollowedQuery;
 use crate::tables::Statement;
 use numax_sql::Value as SqlValue;
 use std::sync::Arc;
@@ -22,12 +22,23 @@ impl Host for Session {
     }
 
     async fn follow(&mut self, statement: String, parameters: Vec<Value>) -> Answer<()> {
+        self.follow_query(FollowedQuery { statement: new_statement(statement, parameters), key: None }).await
+    }
+
+    async fn follow_keyed(&mut self, statement: String, parameters: Vec<Value>, key: String) -> Answer<()> {
         let statement = new_statement(statement, parameters);
+        self.follow_query(FollowedQuery { statement, key: Some(key.into()) }).await
+    }
+}
+
+impl Session {
+    async fn follow_query(&mut self, query: FollowedQuery) -> Answer<()> {
         // The query runs once here, so that the guest gets its errors and no connection opens.
-        self.live.check(|plan| plan.queries.push(statement.clone()))?;
-        self.select(statement.clone(), MAX_QUERY_ROWS).await?;
+        self.live.check(|plan| plan.queries.push(query.clone()))?;
+        let answer = self.select(query.statement.clone(), query.max_rows()).await?;
         self.hold_answer(0)?;
-        self.live.add(|plan| plan.queries.push(statement))
+        query.key_column(&answer)?;
+        self.live.add(|plan| plan.queries.push(query))
     }
 }
 

@@ -57,6 +57,7 @@ pub(super) const NUMAX: &[Interface] = &[
             f("query", Harmless, Nothing("the tables of its policy")),
             f("query-packed", Harmless, Nothing("the tables of its policy")),
             f("follow", Harmless, Nothing("the tables of its policy")),
+            f("follow-keyed", Harmless, Nothing("the tables of its policy")),
         ],
     },
     Interface {

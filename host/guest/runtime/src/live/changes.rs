@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+use tokio::sync::{Notify, oneshot};
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::{RecvError, TryRecvError};
 
@@ -55,7 +56,17 @@ impl Index {
 
 /// The subscriptions of one module. A prefix also selects reserved keys, and keys that are not text.
 #[derive(Clone, Default)]
-pub(super) struct Changes(Arc<Mutex<Index>>);
+pub(super) struct Changes {
+    index: Arc<Mutex<Index>>,
+    waiting: Arc<Waiting>,
+}
+
+/// The calls of [`Changes::catch_up`] that wait for the task.
+#[derive(Default)]
+struct Waiting {
+    callers: Mutex<Vec<oneshot::Sender<()>>>,
+    wake: Notify,
+}
 
 /// Unsubscribes when it is dropped.
 pub(crate) struct Subscription {
@@ -72,7 +83,7 @@ impl Changes {
         is_prefix: bool,
         callback: impl Fn(Option<&Notice<'_>>) + Send + 'static,
     ) -> Subscription {
-        let mut index = self.0.lock();
+        let mut index = self.index.lock();
         index.last_id += 1;
         let id = index.last_id;
         let subscriber = Subscriber { kind, is_prefix, callback: Box::new(callback) };
@@ -86,18 +97,32 @@ impl Changes {
         Subscription { changes: self.clone(), start: start.to_vec(), id }
     }
 
+    /// Waits until the notices that the replica has sent by now are passed on. [`Changes::run`] must be running.
+    pub(super) async fn catch_up(&self) {
+        let (caller, done) = oneshot::channel();
+        self.waiting.callers.lock().push(caller);
+        self.waiting.wake.notify_one();
+        let _ = done.await;
+    }
+
     /// Passes notices on until the replica is closed.
     pub(super) async fn run(self, mut notices: Receiver<Arc<Applied>>, mut local: Receiver<Arc<[Bytes]>>) {
         loop {
             tokio::select! {
-                notice = notices.recv() => {
-                    // A node-local write can have revoked access before this batch.
-                    self.dispatch_waiting(&mut local);
-                    match notice {
-                        Ok(applied) => self.dispatch(&applied),
-                        Err(RecvError::Lagged(_)) => self.miss(|kind| kind.is_some()),
-                        Err(RecvError::Closed) => return,
+                notice = notices.recv() => match notice {
+                    Err(RecvError::Closed) => return,
+                    notice => self.dispatch_after(&mut local, notice.ok()),
+                },
+                () = self.waiting.wake.notified() => {
+                    let callers = std::mem::take(&mut *self.waiting.callers.lock());
+                    for _ in 0..notices.len() {
+                        match notices.try_recv() {
+                            Err(TryRecvError::Empty | TryRecvError::Closed) => break,
+                            notice => self.dispatch_after(&mut local, notice.ok()),
+                        }
                     }
+                    // This wakes them.
+                    drop(callers);
                 }
                 keys = local.recv() => match keys {
                     Ok(keys) => self.dispatch_local(&keys),
@@ -108,11 +133,21 @@ impl Changes {
         }
     }
 
+    /// Passes on one notice. None stands for notices that were lost.
+    fn dispatch_after(&self, local: &mut Receiver<Arc<[Bytes]>>, notice: Option<Arc<Applied>>) {
+        // A node-local write can have revoked access before this batch.
+        self.dispatch_waiting(local);
+        match notice {
+            Some(applied) => self.dispatch(&applied),
+            None => self.miss(|kind| kind.is_some()),
+        }
+    }
+
     fn dispatch(&self, applied: &Applied) {
         if !applied.missed.is_empty() {
             self.miss(|kind| applied.missed.iter().any(|(missed, _)| Some(*missed) == kind));
         }
-        let index = self.0.lock();
+        let index = self.index.lock();
         let batch = OnceCell::new();
         for change in &applied.changes {
             let notice = Notice { change, applied, batch: &batch };
@@ -121,7 +156,7 @@ impl Changes {
     }
 
     fn dispatch_local(&self, keys: &[Bytes]) {
-        let index = self.0.lock();
+        let index = self.index.lock();
         for key in keys {
             index.notify(None, key, None);
         }
@@ -138,7 +173,7 @@ impl Changes {
     }
 
     fn miss(&self, is_affected: impl Fn(Option<Kind>) -> bool) {
-        let index = self.0.lock();
+        let index = self.index.lock();
         let all = index.subscribers.values().flat_map(HashMap::values).flat_map(HashMap::values);
         all.filter(|subscriber| is_affected(subscriber.kind))
             .for_each(|subscriber| (subscriber.callback)(None));
@@ -147,7 +182,7 @@ impl Changes {
 
 impl Drop for Subscription {
     fn drop(&mut self) {
-        let mut index = self.changes.0.lock();
+        let mut index = self.changes.index.lock();
         let Some(starts) = index.subscribers.get_mut(&self.start.len()) else { return };
         if starts.get_mut(&self.start).is_some_and(|ids| ids.remove(&self.id).is_some() && ids.is_empty()) {
             starts.remove(&self.start);

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout_at};
 
 /// The pause after an event. Changes within it are merged into the next event.
@@ -34,7 +34,9 @@ pub(super) struct Feed {
     /// Set when a connection ends.
     pub(super) was_used: AtomicBool,
     pending: Arc<Pending>,
-    _subscriptions: Vec<Subscription>,
+    /// The number of finished rounds. A round turns the pending changes into an event.
+    rounds: watch::Sender<u64>,
+    subscriptions: Vec<Subscription>,
 }
 
 #[derive(Default)]
@@ -45,6 +47,8 @@ struct Pending {
 
 #[derive(Default)]
 struct Changed {
+    /// The number of rounds that have begun.
+    rounds: u64,
     rows: BTreeSet<RowId>,
     bytes: usize,
     is_incomplete: bool,
@@ -90,7 +94,8 @@ impl Feed {
             events: Channel::default(),
             was_used: false.into(),
             pending,
-            _subscriptions: subscriptions,
+            rounds: watch::Sender::new(0),
+            subscriptions,
         }
     }
 
@@ -101,6 +106,20 @@ impl Feed {
     /// The position that an event id names, if it is an id of this feed.
     pub(super) fn position(&self, event_id: &str) -> Option<u64> {
         event_id.strip_prefix(&format!("{:x}-", self.id))?.parse().ok()
+    }
+
+    /// Whether it follows any values.
+    pub(super) fn has_values(&self) -> bool {
+        !self.subscriptions.is_empty()
+    }
+
+    /// Waits until its events have all changes of which it has been notified by now.
+    pub(super) async fn catch_up(&self) {
+        let last = {
+            let changed = self.pending.changed.lock();
+            changed.rounds + u64::from(changed.is_incomplete || !changed.rows.is_empty())
+        };
+        let _ = self.rounds.subscribe().wait_for(|rounds| *rounds >= last).await;
     }
 
     /// Produces events until the feed is no longer used.
@@ -122,7 +141,9 @@ impl Feed {
     }
 
     async fn publish(&self, context: &Context) {
-        let changed = std::mem::take(&mut *self.pending.changed.lock());
+        let rounds = *self.rounds.borrow() + 1;
+        let next = Changed { rounds, ..Changed::default() };
+        let changed = std::mem::replace(&mut *self.pending.changed.lock(), next);
         if changed.is_incomplete {
             self.events.push(None, None);
         } else if !changed.rows.is_empty() {
@@ -131,6 +152,7 @@ impl Feed {
             let event = rows.and_then(|rows| context.counted(format!(r#"{{"at":"{at}","rows":[{rows}]}}"#)));
             self.events.push(event.ok(), None);
         }
+        self.rounds.send_replace(rounds);
     }
 }
 

@@ -4,10 +4,13 @@ use super::channel::{Channel, Next, Reader};
 use super::close::Close;
 use super::feed::{Feed, without_id};
 use super::hub::Hub;
+use super::own_writes::{self, OwnWrites};
 use super::results::Results;
 use super::rows::Scan;
 use super::transport::Transport;
 use crate::session::live::Plan;
+use futures_util::future::OptionFuture;
+use serde_json::json;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -20,6 +23,8 @@ pub(crate) struct Follower {
     _topics: Arc<Channel>,
     messages: Reader,
     results: Results,
+    /// None until the client names a write, so that other connections stay small.
+    own_writes: Option<Box<OwnWrites>>,
     phase: Phase,
 }
 
@@ -42,23 +47,42 @@ impl Follower {
             _ => Phase::Begin { has_missed: last_id.is_some() },
         };
         let results = Results::new(hub, plan)?;
-        Ok(Follower { feed, changes, messages: topics.reader(), _topics: topics, results, phase })
+        let messages = topics.reader();
+        Ok(Follower { feed, changes, messages, _topics: topics, results, own_writes: None, phase })
     }
 
     /// Follows the queries with the parameters that this plan has for them.
     pub(crate) fn switch_queries(&mut self, hub: &Hub, plan: &Plan) -> Result<(), Close> {
+        if let Some(own_writes) = &mut self.own_writes {
+            own_writes.restart();
+        }
         self.results.switch(hub, plan)
+    }
+
+    /// Handles a message that names a write. Returns false for any other message.
+    pub(crate) fn receive(&mut self, hub: &Arc<Hub>, message: &[u8]) -> Result<bool, Close> {
+        let Some(name) = own_writes::name_in(message) else { return Ok(false) };
+        self.own_writes.get_or_insert_with(|| Box::new(OwnWrites::new(hub.clone()))).add(name)?;
+        Ok(true)
     }
 
     /// Waits until there is something to send. Cancel-safe.
     pub(crate) async fn ready(&mut self) {
         match self.phase {
             Phase::Ready if !self.results.is_complete() => self.results.ready().await,
-            Phase::Changes => tokio::select! {
-                () = self.changes.ready() => {}
-                () = self.messages.ready() => {}
-                () = self.results.ready() => {}
-            },
+            Phase::Changes => {
+                let feed = &self.feed;
+                let included = self.own_writes.as_mut().map(|own_writes| {
+                    let queries = self.results.queries();
+                    Box::pin(async move { own_writes.ready(feed, &queries).await })
+                });
+                tokio::select! {
+                    () = self.changes.ready() => {}
+                    () = self.messages.ready() => {}
+                    () = self.results.ready() => {}
+                    Some(()) = OptionFuture::from(included) => {}
+                }
+            }
             _ => {}
         }
     }
@@ -116,12 +140,22 @@ impl Follower {
             Phase::Changes => {
                 self.send_change(client).await?;
                 self.results.send_changed(hub, client).await?;
+                self.send_included(client).await?;
                 match self.messages.take(None) {
                     Some(Next::Event(event)) => client.send_event(event, None).await?,
                     Some(Next::Missed) => client.send_event(MISSED.into(), None).await?,
                     None => {}
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// Names the writes that the events so far include. Call it directly after the latest results are sent.
+    async fn send_included(&mut self, client: &mut Transport) -> Result<(), Close> {
+        let (Phase::Changes, Some(own_writes)) = (&self.phase, &mut self.own_writes) else { return Ok(()) };
+        for name in own_writes.take_included(self.changes.position) {
+            client.send_event(json!({ "includes": name }).to_string().into(), None).await?;
         }
         Ok(())
     }

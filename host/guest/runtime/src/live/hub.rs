@@ -12,8 +12,8 @@ use crate::bus::{HOST_TOPICS, Inbox};
 use crate::grant::ModuleGrant;
 use crate::runtime::Runtime;
 use crate::session::SessionError;
+use crate::session::followed_query::FollowedQuery;
 use crate::session::live::Selection;
-use crate::tables::Statement;
 use bytes::Bytes;
 use numax_crdt::Key;
 use numax_limits::{Reservation, WeakMap};
@@ -43,7 +43,7 @@ pub(crate) struct Hub {
     thread: Handle,
     pub(super) changes: Changes,
     feeds: WeakMap<Selection, Feed>,
-    queries: WeakMap<Arc<Statement>, LiveQuery>,
+    queries: WeakMap<FollowedQuery, LiveQuery>,
     recipients: Arc<Recipients>,
     inbox: Arc<Inbox>,
     /// Started on first use, because a module that only listens needs no datastore.
@@ -130,8 +130,8 @@ impl Hub {
         Ok(feed)
     }
 
-    pub(super) fn query(&self, statement: &Arc<Statement>) -> Arc<LiveQuery> {
-        self.queries.get(statement.clone(), || LiveQuery::start(self.context.clone(), statement.clone()))
+    pub(super) fn query(&self, query: &FollowedQuery) -> Arc<LiveQuery> {
+        self.queries.get(query.clone(), || LiveQuery::start(self.context.clone(), query.clone()))
     }
 
     pub(super) fn topics(&self, topics: &BTreeSet<TopicPattern>) -> Arc<Channel> {

@@ -1,8 +1,10 @@
-//! One connection's progress through its live queries. A slow client skips results, and gets the latest one.
+//! One connection's progress through its live queries. A client that lacks too many differences gets the latest result.
 
+use super::channel::Next;
 use super::close::Close;
 use super::hub::Hub;
-use super::query::{Latest, LiveQuery, numbered};
+use super::query::{Latest, LiveQuery, Published};
+use super::result::numbered;
 use super::transport::Transport;
 use crate::session::live::Plan;
 use bytes::Bytes;
@@ -18,7 +20,9 @@ struct Followed {
     latest: watch::Receiver<Latest>,
     /// The result that the client has.
     sent: Option<Bytes>,
-    _query: Arc<LiveQuery>,
+    /// The position of that result among the query's differences. None if it came from a query with other parameters.
+    position: Option<u64>,
+    query: Arc<LiveQuery>,
     /// For the connection's copy of the statement, and its share of the query's task.
     _memory: Reservation,
 }
@@ -32,7 +36,7 @@ impl Results {
         for statement in &plan.queries {
             let _memory = hub.reserve(QUERY_BYTES + statement.bytes())?;
             let query = hub.query(statement);
-            followed.push(Followed { latest: query.subscribe(), sent: None, _query: query, _memory });
+            followed.push(Followed { latest: query.subscribe(), sent: None, position: None, query, _memory });
         }
         Ok(Results(followed))
     }
@@ -42,6 +46,10 @@ impl Results {
         let previous = std::mem::replace(self, Results::new(hub, plan)?);
         self.0.iter_mut().zip(previous.0).for_each(|(followed, previous)| followed.sent = previous.sent);
         Ok(())
+    }
+
+    pub(super) fn queries(&self) -> Vec<Arc<LiveQuery>> {
+        self.0.iter().map(|followed| followed.query.clone()).collect()
     }
 
     /// Whether the client has a result of every query.
@@ -71,12 +79,38 @@ impl Results {
             if !followed.latest.has_changed().unwrap_or(false) {
                 continue;
             }
-            let Some(event) = followed.latest.borrow_and_update().clone() else { continue };
-            let event = event?;
-            if followed.sent.replace(event.clone()).is_none_or(|sent| sent != event) {
+            let Some(latest) = followed.latest.borrow_and_update().clone() else { continue };
+            for event in followed.advance_to(latest?) {
                 client.send_event(numbered(&hub.context, event, number)?, None).await?;
             }
         }
         Ok(())
+    }
+}
+
+impl Followed {
+    /// Records that the client has this result, and returns the events that give it that result.
+    fn advance_to(&mut self, latest: Published) -> Vec<Bytes> {
+        let differences = self.differences_to(&latest);
+        let sent = self.sent.replace(latest.whole.clone());
+        self.position = Some(latest.position);
+        match differences {
+            Some(events) => events,
+            None if sent.is_some_and(|sent| sent == latest.whole) => Vec::new(),
+            None => vec![latest.whole],
+        }
+    }
+
+    /// None if some are no longer kept, or if the whole result is shorter.
+    fn differences_to(&self, latest: &Published) -> Option<Vec<Bytes>> {
+        let mut reader = self.query.differences().reader();
+        reader.position = self.position?;
+        let mut events = Vec::new();
+        while reader.position < latest.position {
+            let Some(Next::Event(event)) = reader.take(None) else { return None };
+            events.push(event);
+        }
+        let bytes: usize = events.iter().map(Bytes::len).sum();
+        (bytes < latest.whole.len()).then_some(events)
     }
 }

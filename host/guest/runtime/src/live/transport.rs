@@ -23,6 +23,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Milliseconds until an `EventSource` reconnects. A random time keeps clients from returning all at once.
 const RETRY_MS: std::ops::Range<u32> = 250..3000;
 
+const HEARTBEAT: &str = r#"{"heartbeat":true}"#;
+
 pub(crate) struct Transport {
     protocol: Protocol,
     pub(crate) last_sent: Instant,
@@ -215,13 +217,12 @@ impl Transport {
         Ok(())
     }
 
+    /// Sends a message without data. Browsers hide control frames and comments from a page, so those would not do.
     pub(crate) async fn keep_alive(&mut self, is_editor: bool) -> Result<(), Close> {
-        self.last_sent = Instant::now();
-        match &mut self.protocol {
-            // y-websocket reconnects after 30 s without a message, and browsers hide control frames from it.
-            _ if is_editor => self.write("", Frame::Cursors(Vec::new()).encode(), false).await,
-            Protocol::WebSocket(socket) => Ok(socket.keep_alive().await?),
-            _ => self.write(":", Bytes::new(), true).await,
+        if is_editor {
+            self.write("", Frame::Cursors(Vec::new()).encode(), false).await
+        } else {
+            self.write("data: ", HEARTBEAT.into(), true).await
         }
     }
 

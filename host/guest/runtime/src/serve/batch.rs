@@ -30,7 +30,7 @@ const ATTRIBUTES: &str = "; Path=/; HttpOnly; SameSite=Lax";
 /// How long a request waits. A node that is cut off then answers with what it has.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// The longest pause between two looks. To be told instead would wake every waiting request at every commit.
+/// The longest pause between two looks for a batch.
 const PAUSE: Duration = Duration::from_millis(32);
 
 /// An extension of a request: the batch that it has named, which this node has. A response that writes nothing names it again,
@@ -103,13 +103,7 @@ pub(super) async fn arrives(backend: &dyn Backend, batch: Dot) -> bool {
     let arrival = async {
         // A new node has its datastore only when it has caught up. The guest is told why there is none.
         let Ok(replica) = backend.replica().await else { return false };
-        // Readers see what was written here before other nodes are told of it.
-        let is_own = replica.origin() == Some(batch.origin);
-        let mut pause = Duration::from_millis(1);
-        while !is_own && !replica.reader().has(batch) {
-            tokio::time::sleep(pause).await;
-            pause = PAUSE.min(pause * 2);
-        }
+        crate::backend::arrival(&replica, batch, PAUSE).await;
         true
     };
     tokio::time::timeout(PATIENCE, arrival).await.unwrap_or(false)

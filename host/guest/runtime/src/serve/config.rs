@@ -1,6 +1,7 @@
 //! Settings of the HTTP server.
 
 use numax_http::TlsFiles;
+use numax_http::files::Embedded;
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
@@ -31,6 +32,8 @@ pub struct HttpConfig {
     pub linger: Duration,
     /// Routes of modules that do not run yet. Their requests get 503, and do not go to a module with a shorter route.
     pub awaited: Vec<numax_policy::KeyPattern>,
+    /// The browser client. It is served on every host, whatever the routes of the modules are.
+    pub browser_client: Option<Embedded>,
     /// Serves only HTTPS, with this certificate.
     pub tls: Option<TlsFiles>,
     /// Peers whose `X-Forwarded-For`, `-Host` and `-Proto` headers apply.
@@ -81,6 +84,7 @@ impl Default for HttpConfig {
             timeout: Duration::from_secs(120),
             linger: Duration::from_secs(5),
             awaited: Vec::new(),
+            browser_client: None,
             tls: None,
             trusted_proxies: Vec::new(),
             access_log: false,

@@ -50,6 +50,9 @@ impl Handler for ModuleHandler {
         client: Client,
         exchange: &Exchange,
     ) -> Response<WasiBody> {
+        if let Some(file) = self.config.browser_client.and_then(|file| file.respond(&request)) {
+            return with_file(file);
+        }
         let is_event_source = request.method() == Method::GET
             && request.headers().get(ACCEPT).is_some_and(|kind| kind == EVENTS);
         let routed = self.routes.route(&mut request, client, self.worker);
@@ -128,7 +131,7 @@ impl ModuleHandler {
             && let Some(file) = files::respond(folder, &head, pool.readers.clone()).await
         {
             return match file {
-                Ok(file) => file.map(|body| body.map_err(|_| Error::HttpProtocolError).boxed_unsync()),
+                Ok(file) => with_file(file),
                 Err(_) => plain(StatusCode::INTERNAL_SERVER_ERROR, "the file cannot be read"),
             };
         }
@@ -183,6 +186,10 @@ impl ModuleHandler {
         }
         response
     }
+}
+
+fn with_file(response: Response<files::FileBody>) -> Response<WasiBody> {
+    response.map(|body| body.map_err(|_| Error::HttpProtocolError).boxed_unsync())
 }
 
 /// Refuses a request that no guest should see.

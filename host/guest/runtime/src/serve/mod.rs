@@ -27,5 +27,6 @@ mod spin;
 
 pub use config::HttpConfig;
 pub use numax_http::TlsFiles;
+pub use numax_http::files::Embedded;
 pub use script::HttpScript;
 pub use server::HttpServer;

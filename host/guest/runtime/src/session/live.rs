@@ -1,8 +1,8 @@
 //! What a guest asks the host to do with the connection of its request.
 
+use super::followed_query::FollowedQuery;
 use super::reads::{ReadLog, Reads};
 use super::{SessionError, fits};
-use crate::tables::Statement;
 use numax_crdt::{Key, Kind};
 use numax_policy::{KeyPattern, Policy, TopicPattern};
 use parking_lot::Mutex;
@@ -11,9 +11,6 @@ use std::sync::Arc;
 
 /// Patterns, topics and queries that one connection may name.
 const MAX_NAMES: usize = 100;
-
-/// Rows in the result of a live query. Each change sends all of them.
-pub(crate) const MAX_QUERY_ROWS: usize = 1000;
 
 /// Bytes of the statements and parameters that one connection keeps.
 const MAX_QUERY_BYTES: usize = 64 << 10;
@@ -29,7 +26,7 @@ pub(crate) struct Plan {
     /// The part of `follow` whose current rows are sent first.
     pub(crate) initial: Selection,
     /// Live queries, in the order of the calls.
-    pub(crate) queries: Vec<Arc<Statement>>,
+    pub(crate) queries: Vec<FollowedQuery>,
     pub(crate) topics: BTreeSet<TopicPattern>,
     /// Whether the client's messages become POST requests.
     pub(crate) send: bool,
@@ -58,9 +55,10 @@ impl Plan {
 
     /// Whether an open connection can change from one plan to the other. The parameters of their queries may differ.
     pub(crate) fn is_compatible(&self, other: &Plan) -> bool {
+        let queries = self.queries.iter().map(FollowedQuery::without_parameters);
         (&self.follow, &self.initial, &self.topics, self.send)
             == (&other.follow, &other.initial, &other.topics, other.send)
-            && self.queries.iter().map(|query| &query.text).eq(other.queries.iter().map(|query| &query.text))
+            && queries.eq(other.queries.iter().map(FollowedQuery::without_parameters))
             && self.edit.as_ref().map(|edit| &edit.key) == other.edit.as_ref().map(|edit| &edit.key)
     }
 
@@ -138,7 +136,7 @@ impl PlanSlot {
         if next.follow.len() + next.queries.len() + next.topics.len() > MAX_NAMES {
             return invalid(&format!("a connection can name {MAX_NAMES} keys and topics; use a pattern"));
         }
-        let query_bytes = next.queries.iter().map(|statement| statement.bytes()).sum();
+        let query_bytes = next.queries.iter().map(FollowedQuery::bytes).sum();
         fits("text of a connection's queries and parameters", query_bytes, MAX_QUERY_BYTES)?;
         Ok(next)
     }

@@ -15,6 +15,7 @@ pub(crate) mod database;
 mod guards;
 mod holding;
 mod jobs;
+pub(crate) mod followed_query;
 pub(crate) mod live;
 mod locked_section;
 mod memory;

@@ -21,7 +21,7 @@ impl Statement {
 
     /// The memory that a parameter or a cell of a result takes.
     pub(crate) fn value_bytes(value: &Value) -> usize {
-        size_of::<Value>() + identity(value).2.len()
+        size_of::<Value>() + Self::identity(value).2.len()
     }
 
     /// A hash of the rows of a result, unless they are too large.
@@ -36,30 +36,30 @@ impl Statement {
     /// The same for a result of any size.
     pub(crate) fn hash_rows(answer: &Answer) -> u64 {
         let mut hasher = DefaultHasher::new();
-        answer.rows.iter().flatten().for_each(|cell| identity(cell).hash(&mut hasher));
+        answer.rows.iter().flatten().for_each(|cell| Self::identity(cell).hash(&mut hasher));
         hasher.finish()
     }
 
     pub(crate) fn query(&self, max_rows: usize, environment: Environment) -> Query<'_> {
         Query { max_rows, environment, ..Query::new(&self.text, &self.parameters) }
     }
-}
 
-/// The type, bits and bytes of a value. Unlike values, these have a total equality.
-fn identity(value: &Value) -> (u8, u64, &[u8]) {
-    match value {
-        Value::Null => (0, 0, &[]),
-        Value::Integer(number) => (1, number.cast_unsigned(), &[]),
-        Value::Real(number) => (2, number.to_bits(), &[]),
-        Value::Text(text) => (3, 0, text.as_bytes()),
-        Value::Blob(bytes) => (4, 0, bytes),
+    /// The type, bits and bytes of a value. Unlike values, these have a total equality.
+    pub(crate) fn identity(value: &Value) -> (u8, u64, &[u8]) {
+        match value {
+            Value::Null => (0, 0, &[]),
+            Value::Integer(number) => (1, number.cast_unsigned(), &[]),
+            Value::Real(number) => (2, number.to_bits(), &[]),
+            Value::Text(text) => (3, 0, text.as_bytes()),
+            Value::Blob(bytes) => (4, 0, bytes),
+        }
     }
 }
 
 impl PartialEq for Statement {
     fn eq(&self, other: &Statement) -> bool {
         self.text == other.text
-            && self.parameters.iter().map(identity).eq(other.parameters.iter().map(identity))
+            && self.parameters.iter().map(Self::identity).eq(other.parameters.iter().map(Self::identity))
     }
 }
 
@@ -68,6 +68,6 @@ impl Eq for Statement {}
 impl Hash for Statement {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.text.hash(state);
-        self.parameters.iter().for_each(|value| identity(value).hash(state));
+        self.parameters.iter().for_each(|value| Self::identity(value).hash(state));
     }
 }

@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 
 use numax_config::{ByteSize, ModuleConfig, NodeConfig};
 use numax_policy::{Capability, KeyPattern, Policy};
-use numax_runtime::{HttpConfig, HttpServer, Module, Runtime, StartError, TlsFiles};
+use numax_runtime::{Embedded, HttpConfig, HttpServer, Module, Runtime, StartError, TlsFiles};
 use tokio::sync::{Mutex, OwnedRwLockReadGuard, RwLock, SetOnce};
 
 use super::ModuleError;
@@ -279,6 +279,9 @@ async fn listen(
     }
 }
 
+/// The bundle of `@numax/client`.
+const BROWSER_CLIENT: &[u8] = include_bytes!("../../../../../sdk-js/client/dist/client.js");
+
 fn settings(config: &NodeConfig) -> HttpConfig {
     let default = HttpConfig::default();
     let bytes = |size: ByteSize| usize::try_from(size.0).unwrap_or(usize::MAX);
@@ -287,6 +290,7 @@ fn settings(config: &NodeConfig) -> HttpConfig {
     HttpConfig {
         // One file may hold both. A key alone is then an error, and never plain HTTP.
         tls: cert.or(key).cloned().zip(key.or(cert).cloned()).map(|(cert, key)| TlsFiles { cert, key }),
+        browser_client: Some(Embedded::new("/_numax/client.js", BROWSER_CLIENT)),
         show_errors: config.show_errors,
         max_connections: config.http_max_connections.value.unwrap_or(default.max_connections),
         max_body: bytes(config.http_max_body.value),

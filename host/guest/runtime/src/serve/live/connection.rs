@@ -18,8 +18,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::task::AbortOnDropHandle;
 
-/// The longest silence. y-websocket gives up after 30 s, and common proxies after 60 s.
-const KEEP_ALIVE: Duration = Duration::from_secs(25);
+/// The longest silence, before it is rounded up to 15 s. y-websocket gives up after 30 s, and `@numax/client` after 35 s.
+const KEEP_ALIVE: Duration = Duration::from_secs(14);
 
 /// How often the guest is asked again, and how soon after it has failed to decide.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(600);
@@ -219,6 +219,11 @@ impl Connection {
             self.guest.set_token(&token)?;
             let plan = self.ask_guest(false).await?;
             return self.apply(plan, role, client, MAX_RETRIES).await;
+        }
+        if let Role::Follower(follower) = role
+            && follower.receive(&self.hub, &message)?
+        {
+            return Ok(());
         }
         match role {
             Role::Editor(editor) => editor.receive(&self.hub, message, client).await,

@@ -46,6 +46,9 @@ func main() {
 			return file(key, r)
 		}
 		if r.URL.Path == "/live/sql" {
+			if key := r.URL.Query().Get("key"); key != "" {
+				return "", sql.FollowKeyed(key, r.URL.Query().Get("q"))
+			}
 			return "", sql.Follow(r.URL.Query().Get("q"))
 		}
 		if r.Method == http.MethodGet && strings.HasPrefix(r.URL.Path, "/live/") {

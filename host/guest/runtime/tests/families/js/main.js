@@ -35,7 +35,7 @@ export default {
     const { pathname: path, searchParams } = new URL(request.url);
     if (path.startsWith('/blob/')) return file(request, path.slice('/blob/'.length), searchParams);
     if (path === '/live/sql') {
-      follow(sql.live(searchParams.get('q')));
+      follow(sql.live(searchParams.get('q')), { key: searchParams.get('key') ?? undefined });
       return new Response();
     }
     if (request.method === 'GET' && path.startsWith('/live/')) return hold(path);

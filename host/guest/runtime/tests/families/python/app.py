@@ -28,7 +28,7 @@ def http(request: Request):
     if request.path.startswith("/blob/"):
         return file(request, Blob(request.path.removeprefix("/blob/")))
     if request.path == "/live/sql":
-        follow(sql.live(request.query("q")))
+        follow(sql.live(request.query("q")), key=request.query("key"))
         return Response()
     if request.method == "GET" and request.path.startswith("/live/"):
         return hold(request.path)

@@ -14,6 +14,8 @@ use tokio::net::TcpStream;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::{Message, protocol::Role};
 
+pub const HEARTBEAT: &str = r#"{"heartbeat":true}"#;
+
 /// With the sample key of RFC 6455.
 pub const UPGRADE: &str = "connection: Upgrade\r\nupgrade: websocket\r\nsec-websocket-version: 13\r\n\
                            sec-websocket-key: dGhlIHNhbXBsZSBub25jZQ==\r\n";
@@ -73,11 +75,12 @@ impl Connection {
                         Message::Ping(_) | Message::Pong(_) => {}
                         // The keep-alive of editors.
                         Message::Binary(bytes) if bytes[..] == [1, 1, 0] => {}
+                        Message::Text(text) if text == HEARTBEAT => {}
                         message => return Ok(message.into_data()),
                     },
                     Connection::Events(lines) => {
                         let line = lines.next_line().await.unwrap().unwrap();
-                        let Some(data) = line.strip_prefix("data: ") else { continue };
+                        let Some(data) = line.strip_prefix("data: ").filter(|data| *data != HEARTBEAT) else { continue };
                         let event: Value = serde_json::from_str(data).unwrap();
                         return match event["closed"].as_u64() {
                             Some(code) => Err((code as u16, event["reason"].to_string())),

@@ -4,6 +4,8 @@ mod access;
 mod client;
 mod editors;
 mod feeds;
+mod keyed;
+mod own_writes;
 mod presence;
 mod queries;
 mod reads;

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 const TITLES: &str = "SELECT title FROM notes WHERE id = 'a'";
 
-fn path(statements: &[&str]) -> String {
+pub fn path(statements: &[&str]) -> String {
     let pairs = statements.iter().map(|text| format!("q={}", utf8_percent_encode(text, NON_ALPHANUMERIC)));
     format!("sql?{}", Vec::from_iter(pairs).join("&"))
 }

@@ -36,7 +36,7 @@ fn hold(path: &str) -> Result {
     Ok(response)
 }
 
-/// Follows each parameter `q` of the URL, with the `p` after it as its parameters.
+/// Follows each parameter `q` of the URL, with the `p` after it as its parameters. A `key` applies to all.
 fn follow_queries(request: &Request) -> Result {
     let mut queries = Vec::<(String, Value)>::new();
     for pair in request.uri().query().unwrap_or_default().split('&') {
@@ -49,7 +49,11 @@ fn follow_queries(request: &Request) -> Result {
         }
     }
     for (statement, parameters) in queries {
-        sql::follow(statement, play::parameters(&parameters))?;
+        let parameters = play::parameters(&parameters);
+        match request.query::<String>("key")? {
+            Some(key) => sql::follow_keyed(statement, parameters, &key)?,
+            None => sql::follow(statement, parameters)?,
+        }
     }
     Ok("rust".into_response())
 }
