@@ -1389,6 +1389,41 @@ paths:
           $ref: '#/components/responses/Problem'
         5XX:
           $ref: '#/components/responses/Problem'
+    post:
+      tags:
+      - jobs
+      summary: Enqueue a job
+      description: |-
+        The body is the job's payload: any JSON of at most 64 KiB, which is stored as it is. Without a body, the payload is the time
+        of the queue's latest occurrence, or `null` if the queue has no schedule. The job is due at once. The module must run on this
+        node; otherwise the request gets 404 or 409. After a 504, the job is stored, but has too few copies.
+      operationId: enqueue_job
+      parameters:
+      - name: module
+        in: path
+        required: true
+        schema:
+          type: string
+      - name: queue
+        in: path
+        required: true
+        schema:
+          type: string
+      requestBody:
+        content:
+          application/json:
+            schema: {}
+      responses:
+        '200':
+          description: The job is stored
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/JobDetail'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
   /api/v1/queues/{module}/{queue}/jobs/{id}:
     get:
       tags:

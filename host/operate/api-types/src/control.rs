@@ -117,6 +117,15 @@ pub trait RuntimeControl: RuntimeIntrospection {
         kind: crate::LockKind,
     ) -> Result<crate::LockList, Problem>;
 
+    /// Enqueues a job that is due now, in a queue of a module that runs here. `payload` is JSON. Without it, the job gets the
+    /// time of the queue's latest occurrence, or `null` if the queue has no schedule.
+    async fn enqueue_job(
+        &self,
+        module: String,
+        queue: String,
+        payload: Option<String>,
+    ) -> Result<crate::JobDetail, Problem>;
+
     /// Retries or cancels jobs, whichever node runs them. Fails if that changes no job.
     async fn change_jobs(
         &self,

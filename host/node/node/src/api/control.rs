@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use numax_api_types::problem::{blocking, unavailable};
 use numax_api_types::{
-    Activation, Command, CommandInput, FoundNode, ImportOptions, Imported, JobAction, JobSelection,
-    JobsChanged, KeyWrite, LockKind, LockList, ModuleFacts, Problem, QueueFacts, QueueList, ReleaseControl,
-    ReleaseQuery, Released, RetireRequest, RetiredNode, RuntimeControl, SnapshotFacts, Upload, UploadMode,
-    Uploaded,
+    Activation, Command, CommandInput, FoundNode, ImportOptions, Imported, JobAction, JobDetail,
+    JobSelection, JobsChanged, KeyWrite, LockKind, LockList, ModuleFacts, Problem, QueueFacts, QueueList,
+    ReleaseControl, ReleaseQuery, Released, RetireRequest, RetiredNode, RuntimeControl, SnapshotFacts,
+    Upload, UploadMode, Uploaded,
 };
 use numax_config::{ModuleConfig, entry_warning};
 use numax_net::PeerAddr;
@@ -224,6 +224,15 @@ impl RuntimeControl for Modules {
 
     async fn release_claim(&self, key: String, query: ReleaseQuery) -> Result<Released, Problem> {
         crate::api::release_claim::release(self.node(), writable(self).await?, &key, query).await
+    }
+
+    async fn enqueue_job(
+        &self,
+        module: String,
+        queue: String,
+        payload: Option<String>,
+    ) -> Result<JobDetail, Problem> {
+        crate::api::enqueue::enqueue(self, writable(self).await?, &module, &queue, payload).await
     }
 
     async fn change_jobs(

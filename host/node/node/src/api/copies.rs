@@ -52,6 +52,16 @@ pub(crate) async fn write<T: Send + 'static>(
     write: impl FnOnce(&Replica) -> Result<T, Problem> + Send + 'static,
 ) -> Result<T, Problem> {
     let wanted = if is_replicated { node.settings().borrow().copies.value } else { CopyCount::ONE };
+    write_copies(node, replica, wanted, write).await
+}
+
+/// Like [`write`], for any number of copies. A problem with the status 504 means that the write is stored, but has too few.
+pub(crate) async fn write_copies<T: Send + 'static>(
+    node: &Node,
+    replica: Replica,
+    wanted: CopyCount,
+    write: impl FnOnce(&Replica) -> Result<T, Problem> + Send + 'static,
+) -> Result<T, Problem> {
     let copies = node.bus().copies();
     let target = replica.clone();
     copies.admit(wanted).await.map_err(unavailable)?;

@@ -173,7 +173,7 @@ pub(crate) async fn resume_after_restore(modules: &Modules) -> Result<QueueList,
 }
 
 /// Commits a draft, and waits until it is durable. Blocks.
-fn commit(replica: &Replica, mut draft: Draft) -> Result<(), Problem> {
+pub(super) fn commit(replica: &Replica, mut draft: Draft) -> Result<(), Problem> {
     if draft.is_empty() {
         return Ok(());
     }

@@ -2,6 +2,7 @@
 
 pub(crate) mod control;
 pub(crate) mod copies;
+pub(crate) mod enqueue;
 pub(crate) mod import;
 pub(crate) mod introspect;
 pub(crate) mod jobs;

@@ -20,7 +20,7 @@ use super::error::{ApiError, ApiResult, too_large};
 use crate::tls::Certificate;
 
 /// Enough for the largest value, 1 MiB, with every byte escaped.
-const MAX_JSON: usize = 8 << 20;
+pub(super) const MAX_JSON: usize = 8 << 20;
 
 pub(super) type Node = State<Arc<dyn RuntimeControl>>;
 

@@ -1,11 +1,13 @@
 //! Job queues and their jobs.
 
+use axum::body::Body;
 use numax_api_types::{
-    JobAction, JobDetail, JobFacts, JobPage, JobQuery, JobSelection, JobsChanged, QueueFacts, QueueList,
+    JobAction, JobDetail, JobFacts, JobPage, JobQuery, JobSelection, JobsChanged, Problem, QueueFacts,
+    QueueList,
 };
 
 use super::error::ApiResult;
-use super::extract::{Format, JsonBody, NoParams, Node, Params, Segment, json};
+use super::extract::{Format, JsonBody, MAX_JSON, NoParams, Node, Params, Segment, json, read_body};
 
 /// The module and the queue.
 type Queue = Segment<(String, String)>;
@@ -30,6 +32,28 @@ pub(super) async fn list_jobs(
     format: Format,
 ) -> ApiResult {
     format.respond(&node.jobs(module, queue, query).await?, |page| JobFacts::table(&page.jobs))
+}
+
+/// Enqueue a job
+///
+/// The body is the job's payload: any JSON of at most 64 KiB, which is stored as it is. Without a body, the payload is the time
+/// of the queue's latest occurrence, or `null` if the queue has no schedule. The job is due at once. The module must run on this
+/// node; otherwise the request gets 404 or 409. After a 504, the job is stored, but has too few copies.
+#[utoipa::path(post, path = "/api/v1/queues/{module}/{queue}/jobs", tag = "jobs",
+    params(("module" = String, Path), ("queue" = String, Path)),
+    request_body(content = Option<serde_json::Value>, content_type = "application/json"),
+    responses((status = 200, description = "The job is stored", body = JobDetail)))]
+pub(super) async fn enqueue_job(
+    node: Node,
+    Segment((module, queue)): Queue,
+    _: NoParams,
+    body: Body,
+) -> ApiResult {
+    let body = read_body(body, MAX_JSON).await?;
+    let text = String::from_utf8(body.into())
+        .map_err(|_| Problem::usage("the payload is not UTF-8; send it as JSON"))?;
+    let payload = Some(text).filter(|text| !text.is_empty());
+    json(&node.enqueue_job(module, queue, payload).await?)
 }
 
 /// Get a job with its payload

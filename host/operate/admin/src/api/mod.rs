@@ -77,7 +77,7 @@ fn routes() -> OpenApiRouter<Arc<dyn RuntimeControl>> {
         .routes(routes!(locks::release_lock))
         .routes(routes!(jobs::list_queues))
         .routes(routes!(jobs::resume_after_restore))
-        .routes(routes!(jobs::list_jobs))
+        .routes(routes!(jobs::list_jobs, jobs::enqueue_job))
         .routes(routes!(jobs::get_job))
         .routes(routes!(jobs::retry_jobs))
         .routes(routes!(jobs::cancel_jobs))

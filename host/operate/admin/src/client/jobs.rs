@@ -27,6 +27,12 @@ impl Client {
         self.parsed(call(Method::GET, queue, &["jobs", id])).await
     }
 
+    /// Enqueues a job. `payload` is JSON; without it, the node chooses the payload.
+    pub async fn enqueue_job(&self, queue: &QueueFacts, payload: Option<&str>) -> Result<JobDetail> {
+        let body = payload.unwrap_or_default().to_owned().into();
+        self.parsed(Call { body, ..call(Method::POST, queue, &["jobs"]) }).await
+    }
+
     /// Retries or cancels jobs.
     pub async fn change_jobs(
         &self,

@@ -2,6 +2,7 @@
 
 mod text;
 mod troubles;
+mod warnings;
 
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};

@@ -26,7 +26,14 @@ pub(super) enum JobsCommand {
     /// Show a job with its payload and its last error
     #[command(after_help = "Example:\n  numax jobs show 5f2a81c0d9e44b7a9c01e6d2b8a37f10")]
     Show(ShowArgs),
-    /// Run a job now, or all failed jobs of a queue
+    /// Start a new job, such as a backfill or last night's report
+    ///
+    /// It returns when the job is stored, and does not wait for the job to finish. The node must run the queue's module.
+    #[command(after_help = "Examples:\n  \
+        numax jobs run backfill '{\"from\": \"2026-03-01\"}'\n  \
+        numax jobs run report")]
+    Run(RunArgs),
+    /// Run a stored job now, or all failed jobs of a queue
     ///
     /// A failed job gets all its attempts again. A waiting job becomes due now. Exits with 1 if no job was changed.
     #[command(after_help = "Examples:\n  \
@@ -89,6 +96,18 @@ pub(super) struct ShowArgs {
     /// The job's queue [default: search all]
     #[arg(long, value_name = "QUEUE")]
     pub queue: Option<String>,
+    #[command(flatten)]
+    pub common: CommonArgs,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct RunArgs {
+    /// The queue
+    #[arg(value_name = "QUEUE")]
+    pub queue: String,
+    /// The payload [default: the time of the schedule's latest occurrence, or null without a schedule]
+    #[arg(value_name = "JSON", value_parser = NonEmptyStringValueParser::new(), allow_negative_numbers = true)]
+    pub payload: Option<String>,
     #[command(flatten)]
     pub common: CommonArgs,
 }

@@ -8,8 +8,7 @@ use futures_util::future::join_all;
 use numax_admin::{Client, ClientError};
 use numax_api_types::format::{count, counted, printable};
 use numax_api_types::{
-    JobAction, JobDetail, JobFacts, JobQuery, JobSelection, JobState, QueueFacts, QueueList, QueueState,
-    Upload,
+    JobAction, JobDetail, JobFacts, JobQuery, JobSelection, JobState, QueueFacts, QueueList, Trouble, Upload,
 };
 use numax_policy::Policy;
 use serde::Serialize;
@@ -18,16 +17,10 @@ use super::print_checked;
 use crate::exit::Failure;
 use crate::target::{Running, failure};
 pub(crate) use args::JobsArgs;
-use args::{ChangeArgs, CommonArgs, JobsCommand, ListArgs};
+use args::{ChangeArgs, CommonArgs, JobsCommand, ListArgs, RunArgs};
 
 /// The most jobs that the API lists at once.
 const PAGE: usize = 1000;
-
-const RESTORED: &str = "warning: this node was restored from a backup, so it runs no jobs\n  \
-    next: connect it to a peer that was not restored, or run `numax jobs resume`";
-
-const NO_MAJORITY: &str = "warning: this node cannot reach a majority of the voters, so its jobs are held\n  \
-    next: start or reconnect the voters; until then, only newly enqueued jobs run";
 
 pub(crate) fn run(args: &JobsArgs) -> Result<(), Failure> {
     match &args.command {
@@ -43,6 +36,7 @@ pub(crate) fn run(args: &JobsArgs) -> Result<(), Failure> {
             let (_, job) = session.find_job(args.queue.as_deref(), &args.id)?;
             session.print(&job, &job.to_string())
         }
+        Some(JobsCommand::Run(args)) => Session::open(&args.common)?.enqueue(args),
         Some(JobsCommand::Retry(args)) => Session::open(&args.common)?.change(JobAction::Retry, args),
         Some(JobsCommand::Cancel(args)) => Session::open(&args.common)?.change(JobAction::Cancel, args),
         Some(JobsCommand::Pause(args)) => Session::open(&args.common)?.set_paused(&args.queue, true),
@@ -116,7 +110,7 @@ impl Session {
 
     fn list_queues(&self) -> Result<(), Failure> {
         self.print(&self.list, &QueueFacts::table(&self.list.queues))?;
-        warn_if_held(&self.list);
+        warn(self.list.warnings());
         Ok(())
     }
 
@@ -147,6 +141,22 @@ impl Session {
         Ok(())
     }
 
+    fn enqueue(&self, args: &RunArgs) -> Result<(), Failure> {
+        let queue = self.find_queue(&args.queue)?;
+        let payload = args.payload.as_deref();
+        let stored = self.node.call(async |client| client.enqueue_job(queue, payload).await)?;
+        let occurrence = match (payload, stored.payload.parse()) {
+            (None, Ok(time_ms)) => format!(", for the occurrence at {}", numax_crdt::names::time(time_ms)),
+            _ => String::new(),
+        };
+        let id = printable(&stored.job.id);
+        self.print(&stored, &format!("enqueued the job {id} in {}{occurrence}\n", queue.subject()))?;
+        // A new job needs no majority.
+        warn(queue.warning());
+        warn(self.list.restore_warning());
+        Ok(())
+    }
+
     fn change(&self, action: JobAction, args: &ChangeArgs) -> Result<(), Failure> {
         let state = if args.failed { JobState::Failed } else { JobState::Waiting };
         let jobs =
@@ -169,8 +179,8 @@ impl Session {
         let what = if args.id.is_some() { "1 job".to_owned() } else { jobs(changed.jobs) };
         self.print(&changed, &format!("{} {what} in {}\n", action.done(), queue.subject()))?;
         if action == JobAction::Retry {
-            warn_if_inactive(queue);
-            warn_if_held(&self.list);
+            warn(queue.warning());
+            warn(self.list.warnings());
         }
         Ok(())
     }
@@ -178,7 +188,7 @@ impl Session {
     fn set_paused(&self, name: &str, paused: bool) -> Result<(), Failure> {
         let queue = self.find_queue(name)?;
         if !paused {
-            warn_if_held(&self.list);
+            warn(self.list.warnings());
         }
         let queue = self.node.call(async |client| client.set_queue_paused(queue, paused).await)?;
         let (done, rest) = match paused {
@@ -187,7 +197,7 @@ impl Session {
         };
         self.print(&queue, &format!("{done} {}; {rest}\n", queue.subject()))?;
         if !paused {
-            warn_if_inactive(&queue);
+            warn(queue.warning());
         }
         Ok(())
     }
@@ -195,7 +205,7 @@ impl Session {
     fn resume_node(&self) -> Result<(), Failure> {
         let list = self.node.call(async |client| client.resume_jobs_after_restore().await)?;
         self.print(&list, "ended this node's pause after the restore\n")?;
-        warn_if_held(&list);
+        warn(list.warnings());
         for queue in list.queues.iter().filter(|queue| queue.paused) {
             eprintln!("warning: {} stays paused", queue.subject());
         }
@@ -203,24 +213,10 @@ impl Session {
     }
 }
 
-/// Says why this node starts no stored job, if that is so.
-fn warn_if_held(list: &QueueList) {
-    if list.paused_after_restore {
-        eprintln!("{RESTORED}");
+fn warn(warnings: impl IntoIterator<Item = Trouble>) {
+    for Trouble { what, next } in warnings {
+        eprintln!("warning: {what}\n  next: {next}");
     }
-    if list.held_without_majority {
-        eprintln!("{NO_MAJORITY}");
-    }
-}
-
-fn warn_if_inactive(queue: &QueueFacts) {
-    let reason = match queue.state {
-        QueueState::Active => return,
-        QueueState::Paused => "the queue is paused",
-        QueueState::Dropped => "the queue is no longer declared",
-        QueueState::NotLoaded => "no live node runs the queue's module",
-    };
-    eprintln!("warning: {reason}, so its jobs wait");
 }
 
 /// Says that a removed module has left jobs behind.

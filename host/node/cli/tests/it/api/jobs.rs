@@ -122,6 +122,81 @@ fn a_node_without_the_module_lists_retries_and_cancels_the_jobs_of_its_peer() {
 }
 
 #[test]
+fn an_operator_starts_a_job_that_survives_a_kill() {
+    let site = Site::new();
+    write_app(&site, &["mail"]);
+    let schedules = "[queues.report]\nschedule = '0 3 * * *'\n[queues.leap]\nschedule = '0 0 29 2 *'\n";
+    site.write("jobs.policy.toml", format!("{GRANTS}[queues.mail]\nattempts = 1\n{schedules}"));
+    let mut node = start(&site, "a", "");
+    let jobs = |line: &str| site.numax(&format!("jobs {line} --data a"));
+    let started = |line: &str| json(&site, &format!("jobs run {line} --data a"));
+    for queue in ["mail", "report", "leap"] {
+        jobs(&format!("pause {queue}")).expect(0, &[]);
+    }
+
+    jobs("run post").expect(1, &["no queue post"]);
+    jobs("run mail --module shop").expect(1, &["shop has no queues"]);
+    jobs("run mail {from:1}").expect(2, &["not JSON", "column 2", "single quotes"]);
+    jobs("run report yesterday").expect(2, &["not JSON", "milliseconds since 1970"]);
+    node.call("POST queues/shop/mail/jobs", "1").problem(404, "no module shop");
+    node.call("POST queues/jobs/post/jobs", "1").problem(404, "no queue post");
+    node.call("POST queues/jobs/mail/jobs?delay=5", "1").problem(400, "delay");
+    node.call("POST queues/jobs/mail/jobs", &format!("{:?}", "x".repeat(65_535))).problem(400, "65536");
+    assert_eq!(counts(&node, "mail"), [0, 0, 0]);
+
+    // A payload is stored as it was written.
+    for (argument, payload) in
+        [("", "null"), ("-1", "-1"), ("[123456789012345678901]", "[123456789012345678901]")]
+    {
+        let job = started(&format!("mail {argument}"));
+        let id = job["id"].as_str().unwrap();
+        assert_eq!(job["payload"], payload);
+        assert_eq!(job, node.get(&format!("queues/jobs/mail/jobs/{id}")));
+        node.process.line(&format!("job={id}"));
+        jobs(&format!("cancel {id}")).expect(0, &[]);
+    }
+    let occurrence = |queue| {
+        let job = started(queue);
+        let time_ms: u64 = job["payload"].as_str().unwrap().parse().unwrap();
+        (time(time_ms), job["time_ms"].as_u64().unwrap() - time_ms)
+    };
+    let (last_night, age_ms) = occurrence("report");
+    assert!(last_night.contains("T03:00:00") && age_ms < DAY_MS, "{last_night}");
+    let (leap_day, age_ms) = occurrence("leap");
+    assert!(leap_day.contains("-02-29T00:00:00") && age_ms < 4 * 366 * DAY_MS, "{leap_day}");
+    jobs("run report").expect(0, &["for the occurrence at", "the queue is paused"]);
+    until("the schedule keeps its own job", || counts(&node, "report") == [3, 0, 0]);
+
+    // The guest knows no such step, so its only attempt fails.
+    let id = started("mail 7")["id"].as_str().unwrap().to_owned();
+    drop(node);
+    let node = start(&site, "a", "");
+    jobs("resume mail").expect(0, &[]);
+    until("the job has run", || counts(&node, "mail") == [0, 0, 1]);
+    assert_eq!(node.get(&format!("queues/jobs/mail/jobs/{id}"))["attempts"], 1);
+
+    site.numax("stop jobs --data a").expect(0, &[]);
+    jobs("run mail").expect(1, &["jobs is stopped on this node"]);
+}
+
+#[test]
+fn an_operators_job_needs_the_copies_of_its_module() {
+    let site = Site::new();
+    write_app(&site, &["mail"]);
+    site.write("jobs.policy.toml", format!("{GRANTS}[queues.mail]\n[storage]\ncopies = 2\n"));
+    let a = start(&site, "a", "--listen 127.0.0.1:0 --copies 1");
+    until("the queue is listed", || site.numax("jobs pause mail --data a").code == Some(0));
+    site.numax("jobs run mail --data a").expect(1, &["too few nodes", "nothing was written"]);
+    assert_eq!(counts(&a, "mail"), [0, 0, 0]);
+
+    let b = site.serve("b", &format!("--listen 127.0.0.1:0 --peer {}", a.listener("cluster")));
+    until("the job has two copies", || site.numax("jobs run mail --data a").code == Some(0));
+    drop(a);
+    until("b has the job", || counts(&b, "mail")[0] > 0);
+    site.numax("jobs run mail --data b").expect(1, &["ask a node that runs it"]);
+}
+
+#[test]
 fn the_jobs_of_a_dropped_queue_are_reported_and_can_be_cancelled_in_several_batches() {
     let site = Site::new();
     write_app(&site, &["mail", "report"]);
