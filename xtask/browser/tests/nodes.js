@@ -66,6 +66,12 @@ export class Process {
     return this;
   }
 
+  /** Shuts it down in order. */
+  async stop() {
+    this.child.kill('SIGTERM');
+    await this.exited;
+  }
+
   async kill() {
     this.child.kill('SIGKILL');
     await this.exited;

@@ -19,14 +19,18 @@ files = "public"
 maps = "article:*"
 columns = { title = "text", created = "integer" }
 `;
+const SHOP_POLICY = POLICY.replaceAll('article', 'order').replace('[http]', '[http]\nroutes = ["/shop"]');
 
 test('the query box shows rows, plans and errors, and keeps them while the page updates', withLogs(async (t) => {
-  mkdirSync(join(home, 'blog.public'));
-  const files = { 'blog.wasm': '\0asm\x0d\0\x01\0', 'blog.policy.toml': POLICY, admin: 'the-admin-token-of-this-test', read: READ_TOKEN };
+  const files = { admin: 'the-admin-token-of-this-test', read: READ_TOKEN };
+  for (const [name, policy] of Object.entries({ blog: POLICY, shop: SHOP_POLICY })) {
+    mkdirSync(join(home, `${name}.public`));
+    Object.assign(files, { [`${name}.wasm`]: '\0asm\x0d\0\x01\0', [`${name}.policy.toml`]: policy });
+  }
   for (const [name, content] of Object.entries(files)) writeFileSync(join(home, name), content, { mode: 0o600 });
   const dashboard = `127.0.0.1:${await freePort()}`;
   const tokens = ['--api-token-file', 'admin', '--api-read-token-file', 'read'];
-  await new Process(['run', 'blog.wasm', '--data', 'a', '--http', '127.0.0.1:0', '--dashboard-listen', dashboard, ...tokens]).start();
+  const node = await new Process(['serve', 'blog.wasm', 'shop.wasm', '--data', 'a', '--http', '127.0.0.1:0', '--dashboard-listen', dashboard, ...tokens]).start();
   await numax('set', 'article:a', '{"title":"<img src=x>","created":"7"}', '--family', 'maps', '--data', 'a');
   await eventually(() => numax('sql', 'blog', 'SELECT 1', '--data', 'a'));
 
@@ -68,4 +72,45 @@ test('the query box shows rows, plans and errors, and keeps them while the page 
   await page.fill('[name=statement]', 'SELECT nothing_here FROM articles WHERE id = ?');
   await page.getByRole('button', { name: 'Run' }).click();
   await shows('#result .error', /no such column: nothing_here/);
+
+  const run = async (text) => {
+    await page.fill('[name=statement]', text);
+    await page.getByRole('button', { name: 'Run' }).click();
+  };
+  await page.fill('[name=parameters]', '');
+
+  await t.test("another module's table is named with that module", async () => {
+    await run('SELECT * FROM orders');
+    await shows('#result .error', /no such table: orders.* The selected module is blog\. To query orders, select shop\.$/);
+  });
+
+  await t.test('old rows never stand under a new query', async () => {
+    await run("SELECT 'old row'");
+    await shows('#result tbody', /old row/);
+    await node.stop();
+    await page.fill('[name=statement]', "SELECT 'new row'");
+    await page.getByRole('button', { name: 'Run' }).click();
+    await shows('#result', /^The node did not respond\.$/);
+    await node.start();
+    await page.waitForSelector('#offline', { state: 'hidden' });
+    await shows('#result .error', /did not respond/);
+    await eventually(() => numax('sql', 'blog', 'SELECT 1', '--data', 'a'));
+    await run("SELECT 'new row'");
+    await shows('#result tbody', /new row/);
+
+    assert.ok(await page.isHidden('#outdated'));
+    await page.fill('[name=statement]', "SELECT 'late row'");
+    assert.ok(await page.isVisible('#outdated'));
+    node.child.kill('SIGSTOP');
+    await page.getByRole('button', { name: 'Run' }).click();
+    await shows('#result', /^Running…$/);
+    node.child.kill('SIGCONT');
+    await shows('#result tbody', /late row/);
+  });
+
+  await t.test("a proxy's page is no result", async () => {
+    await page.route('**/query?*', (route) => route.fulfill({ contentType: 'text/html', body: '<h1>Sign in</h1>' }));
+    await run('SELECT 1');
+    await shows('#result .error', /^The node is not available/);
+  });
 }));

@@ -1,7 +1,6 @@
-// The dashboard's Values view in Chromium: reserved keys, and the history of a value.
+// The dashboard's Values view in Chromium: reserved keys, long values, the history of a value, and a filter without a node.
 
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -10,6 +9,7 @@ import { openPages, signIn } from './pages.js';
 import { eventually } from './wait.js';
 
 const TOKEN = 'the-admin-token-of-this-test';
+const NAME = 'a-node-with-a-rather-long-name';
 const RUN = ['run', 'app.wasm', '--listen', '127.0.0.1:0', '--http', '127.0.0.1:0'];
 
 /** Creates the datastore `a` with 120 reserved keys before 60 others. An import refuses reserved keys, so this edits a log. */
@@ -18,8 +18,7 @@ async function createDatastore() {
   writeFileSync(join(home, 'values.jsonl'), [...lines('zznx/', 120), ...lines('item:', 60)].join('\n'));
   const seed = await new Process([...RUN, '--data', 'seed']).start();
   await numax('import', 'values.jsonl', '--data', 'seed');
-  seed.child.kill();
-  await once(seed.child, 'exit');
+  await seed.stop();
   await numax('log', 'export', '--data', 'seed', '--out', 'log.jsonl');
   writeFileSync(join(home, 'log.jsonl'), readFileSync(join(home, 'log.jsonl'), 'utf8').replaceAll('zznx/', '__nx/'));
   await numax('replay', 'log.jsonl', 'a');
@@ -32,7 +31,7 @@ test('the Values view', withLogs(async (t) => {
   await createDatastore();
   const [dashboard, api] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
   const listeners = ['--dashboard-listen', dashboard, '--api-listen', api];
-  await new Process([...RUN, '--data', 'a', '--node-name', 'a-node-with-a-rather-long-name', '--api-token-file', 'token', ...listeners]).start();
+  const node = await new Process([...RUN, '--data', 'a', '--node-name', NAME, '--api-token-file', 'token', ...listeners]).start();
   const [page] = await openPages(t, ['about:blank']);
   await signIn(page, dashboard, TOKEN);
 
@@ -89,7 +88,63 @@ test('the Values view', withLogs(async (t) => {
 
   await t.test('a removed value has a history', async () => {
     await open('?prefix=item:101');
-    await follow('Show the history of this key');
+    await follow('Show the history of the key item:101');
     await shows('#history table', /registers <removed> .* registers newest/);
+
+    await numax('set', 'item:1010', 'longer', '--data', 'a');
+    await open('?prefix=item:101&value=registers/item:101');
+    await shows('#values tbody', /^item:1010 /);
+    await shows('#details', /^item:101 Close This key has no value now/);
+    await follow('Show the history of the key item:101');
+    await shows('#history table', /registers <removed>/);
+  });
+
+  await t.test('a long value opens whole, also in its history', async () => {
+    const [first, second] = ['first', 'second'].map((end) => `${'word '.repeat(85)}${end}`);
+    await numax('set', 'long', first, '--data', 'a');
+    await open('?value=registers/long');
+    await page.getByText('Whole value').click();
+    await shows('#details .whole', new RegExp(`^${first}$`));
+    await numax('set', 'long', second, '--data', 'a');
+    await page.waitForSelector('#details .whole', { state: 'detached' });
+
+    await follow('History');
+    await shows('#history tbody', /word second .* word first$/);
+    await page.locator('#history summary').first().click();
+    await shows('#history [open] .whole', new RegExp(`^${second}$`));
+  });
+
+  await t.test('authors, field names and tabs are not cut off', async () => {
+    const areWhole = (selector) => page.$$eval(selector, (cells) => cells.length > 0 && cells.every((cell) => cell.scrollWidth <= cell.clientWidth));
+    await numax('set', 'order', '{"delivery_address":"1 Long Road","delivery_note":"ring twice"}', '--family', 'maps', '--data', 'a');
+    await open('?prefix=order&value=maps/order');
+    await shows('#details table', /delivery_address .*delivery_note /);
+    for (const width of [1280, 390, 360]) {
+      await page.setViewportSize({ width, height: 700 });
+      assert.ok(await areWhole('#values td:last-child'), `an author is cut off at ${width} px`);
+      assert.ok(await areWhole('#details :is(td, .scroll)'), `a row is cut off at ${width} px`);
+      const tabs = await page.$$eval('nav a', (links) => links.map((link) => link.getBoundingClientRect().toJSON()));
+      const touches = (tab, index) => index > 0 && tab.top === tabs[index - 1].top && tab.left - tabs[index - 1].right < 10;
+      assert.ok(!tabs.some(touches), `two tabs touch at ${width} px`);
+    }
+  });
+
+  await t.test('old rows never stand under a new filter', async () => {
+    await open('?prefix=item:15');
+    await shows('#values tbody', /^item:150 /);
+    await node.stop();
+    await page.fill('[name=prefix]', 'item:12');
+    await shows('#live', /^The node did not respond\./);
+    await node.start();
+    await shows('#values tbody', /^item:120 /);
+    await numax('set', 'item:120', 'updated', '--data', 'a');
+    await shows('#values tbody', /^item:120 registers updated /);
+    assert.ok(await page.isHidden('#offline'));
+
+    node.child.kill('SIGSTOP');
+    await page.fill('[name=prefix]', 'item:13');
+    await page.waitForSelector('#values', { state: 'hidden' });
+    node.child.kill('SIGCONT');
+    await shows('#values tbody', /^item:130 /);
   });
 }));

@@ -1,22 +1,35 @@
-// Keyboard shortcuts, the theme, pausing, and the notice of a lost connection. htmx does the rest.
+// Keyboard shortcuts, the theme, pausing, and the notices of a lost connection or a failed request. htmx does the rest.
 
 /** The node sends a heartbeat each second. After this long without one, the page reconnects. */
 const SILENCE_MS = 10_000;
 const NOTICE_MS = 6_000;
+const FILTER_RETRY_MS = 2_000;
 
 const root = document.documentElement;
 /** @type {{ swap(options: object): Promise<void> }} */
 const htmxApi = Reflect.get(window, 'htmx');
+
+/** @typedef {'ok' | 'error' | 'pending'} Tone */
 
 /** @param {string} id */
 const byId = (id) => /** @type {HTMLElement} */ (document.getElementById(id));
 
 /**
  * @param {string} name
- * @param {(detail: any) => void} handler
+ * @param {(detail: any, event: Event) => void} handler
  */
 function onHtmx(name, handler) {
-  document.addEventListener(`htmx:${name}`, (event) => handler(/** @type {CustomEvent} */ (event).detail));
+  document.addEventListener(`htmx:${name}`, (event) => handler(/** @type {CustomEvent} */ (event).detail, event));
+}
+
+/**
+ * Replaces the content of an element with a message.
+ * @param {Element} target
+ * @param {string} text
+ * @param {Tone} tone
+ */
+function showIn(target, text, tone) {
+  target.replaceChildren(Object.assign(document.createElement('div'), { className: `alert ${tone}`, textContent: text }));
 }
 
 // `fetch` rejects URLs with a password. The browser remembers the password of a link, so the page can drop it.
@@ -88,10 +101,10 @@ let noticeTimer = 0;
 
 /**
  * @param {string} text
- * @param {'ok' | 'error' | 'pending'} kind
+ * @param {Tone} tone
  */
-function showNotice(text, kind) {
-  byId('notice').replaceChildren(Object.assign(document.createElement('div'), { className: `alert ${kind}`, textContent: text }));
+function showNotice(text, tone) {
+  showIn(byId('notice'), text, tone);
   expireNotice();
 }
 
@@ -101,14 +114,63 @@ function expireNotice() {
   noticeTimer = window.setTimeout(() => byId('notice').querySelector('.ok')?.remove(), NOTICE_MS);
 }
 
+// Requests. What a request was to replace never stays in place of its result.
+
+let filterTimer = 0;
+
+/**
+ * @param {{ sourceElement: Element, target: Element, response?: { status: number } }} request
+ * @param {string} reason
+ */
+function showFailure({ sourceElement, target, response }, reason) {
+  if (sourceElement.hasAttribute('hx-sse:connect')) {
+    showOffline(response?.status);
+  } else if (target.id === 'notice') {
+    showNotice(sourceElement.hasAttribute('hx-post') && !response ? `${reason} Check whether the action took effect.` : reason, 'error');
+  } else if (target.id === 'live') {
+    // This also removes the stream of the previous filter.
+    showIn(target, `${reason} The filter is applied as soon as possible.`, 'error');
+    filterTimer = window.setTimeout(() => /** @type {HTMLFormElement} */ (sourceElement).requestSubmit(), FILTER_RETRY_MS);
+  } else {
+    showIn(target, reason, 'error');
+  }
+}
+
 onHtmx('before:request', ({ ctx }) => {
-  if (ctx.target === byId('notice')) showNotice('Working…', 'pending');
+  if (ctx.target.id === 'notice') showNotice('Working…', 'pending');
+  if (ctx.target.id === 'live') clearTimeout(filterTimer);
+  if (ctx.target.id === 'result') {
+    showIn(ctx.target, 'Running…', 'pending');
+    byId('outdated').hidden = true;
+  }
 });
-onHtmx('after:request', expireNotice);
+
+onHtmx('after:request', ({ ctx }, event) => {
+  const { status, headers } = ctx.response;
+  const type = headers.get('content-type') ?? '';
+  expireNotice();
+  if (headers.has('numax-dashboard') && type.startsWith('text/html')) return;
+  event.preventDefault();
+  const isRefusal = status >= 400 && status < 500 && type.startsWith('text/plain');
+  if (isRefusal) showFailure(ctx, ctx.text.trim().slice(0, 300));
+  else showFailure({ ...ctx, response: undefined }, `The node is not available: the request got status ${status}.`);
+});
+
 onHtmx('error', ({ ctx }) => {
-  if (ctx?.target === byId('notice')) showNotice('The node did not respond. Check whether the action took effect.', 'error');
+  if (ctx?.target) showFailure({ ...ctx, response: undefined }, 'The node did not respond.');
   else showOffline();
 });
+
+onHtmx('finally:request', ({ ctx }) => {
+  // Content that was held during a pause belongs to the previous filter.
+  if (ctx.target.id === 'live') heldContent = '';
+});
+
+document.addEventListener('input', ({ target }) => {
+  if (target instanceof Element && target.closest('#query')) byId('outdated').hidden = !byId('result').hasChildNodes();
+});
+
+// Mouse and keyboard
 
 /** @param {Element} code */
 async function copy(code) {
@@ -120,8 +182,6 @@ async function copy(code) {
     showNotice('Press Ctrl+C to copy the selected command', 'ok');
   }
 }
-
-// Mouse and keyboard
 
 document.addEventListener('click', ({ target }) => {
   if (!(target instanceof Element)) return;
@@ -148,7 +208,7 @@ document.addEventListener('keydown', (event) => {
     return;
   }
   // The browser presses a focused button and closes the help.
-  if (key === ' ' && target.matches('button')) return;
+  if (key === ' ' && target.matches('button, summary')) return;
   if (key === 'Escape' && byId('help').matches(':popover-open')) return;
 
   const control = document.querySelector(`[data-key="${CSS.escape(key)}"]`);

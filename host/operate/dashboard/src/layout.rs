@@ -2,16 +2,14 @@
 
 use maud::{DOCTYPE, Markup, html};
 use numax_api_types::format::rate;
-use numax_api_types::views::{Overview, Severity};
+use numax_api_types::views::Overview;
 
 use crate::location::{Params, View};
-use crate::widgets::{alert, class_of, state, text};
+use crate::problems;
+use crate::widgets::{class_of, state, text};
 
-/// A reload or a snapshot can take minutes, so requests get a long timeout.
-const HTMX_CONFIG: &str = r#"{"history":false,"includeIndicatorCSS":false,"defaultTimeout":900000,"sse":{"connectTimeout":10000,"reconnectMaxDelay":3000}}"#;
-
-/// More problems than this are only counted, so that the view stays visible.
-const MAX_PROBLEMS: usize = 4;
+/// A reload or a snapshot can take minutes, so requests get a long timeout. An update does not close a `details` element.
+const HTMX_CONFIG: &str = r#"{"history":false,"includeIndicatorCSS":false,"defaultTimeout":900000,"morphIgnore":["data-htmx-powered","open"],"sse":{"connectTimeout":10000,"reconnectMaxDelay":3000}}"#;
 
 const KEYS: [(&[&str], &str); 12] = [
     (&["1–9"], "Switch the view"),
@@ -114,18 +112,8 @@ pub(crate) fn status(overview: &Overview) -> Markup {
 
 /// The node's problems, and then the view.
 pub(crate) fn content(overview: &Overview, view: &Markup) -> Markup {
-    // The badge already leads to a divergence, so the advice to use the command line is left out.
-    let problems =
-        Vec::from_iter(overview.problems.iter().filter(|problem| !problem.next.contains("numax compare")));
     html! {
-        div id="problems" class="alerts" {
-            @for problem in problems.iter().take(MAX_PROBLEMS) {
-                (alert(Severity::Warning, &problem.what, Some(&format!("Next: {}", problem.next))))
-            }
-            @if problems.len() > MAX_PROBLEMS {
-                p.muted { "and " (problems.len() - MAX_PROBLEMS) " more; see " code { "numax status" } " and the Cluster view" }
-            }
-        }
+        div id="problems" { (problems::render(&overview.problems)) }
         div id="view" class="stack" { (view) }
     }
 }

@@ -15,6 +15,7 @@ mod chart;
 mod layout;
 mod live;
 mod location;
+mod problems;
 mod routes;
 mod topology;
 mod views;

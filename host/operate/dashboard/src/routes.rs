@@ -24,7 +24,7 @@ use crate::{layout, views, widgets};
 /// How long the convergence page waits for a comparison. The stream delivers a later result.
 const COMPARE_TIMEOUT: Duration = Duration::from_secs(1);
 
-const DEFAULT_HEADERS: [(HeaderName, &str); 4] = [
+const DEFAULT_HEADERS: [(HeaderName, &str); 5] = [
     (
         header::CONTENT_SECURITY_POLICY,
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
@@ -33,6 +33,8 @@ const DEFAULT_HEADERS: [(HeaderName, &str); 4] = [
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     (header::REFERRER_POLICY, "same-origin"),
     (header::CACHE_CONTROL, "no-store"),
+    // app.js puts only a response with this header into the page, and never the error page of a proxy.
+    (HeaderName::from_static("numax-dashboard"), "1"),
 ];
 
 const NOT_FOUND: (StatusCode, &str) =
@@ -64,6 +66,7 @@ pub(crate) fn router(attached: Attached, libraries: Libraries) -> Router {
         // A comparison changes no data, so the read-only token may start one.
         .route("/compare", get(compare))
         .route("/history", get(history))
+        .route("/value", get(whole_value))
         .route("/query", get(query))
         .route("/actions/{action}", post(act))
         .route("/actions/jobs/{button}", post(act_on_jobs))
@@ -117,6 +120,11 @@ async fn compare(State(app): State<App>) -> Result<Html<String>> {
 async fn history(State(app): State<App>, Query(params): Query<Params>) -> Result<Response> {
     let node = app.node()?;
     Ok(fragment(views::history::changes(&*node, &params).await))
+}
+
+async fn whole_value(State(app): State<App>, Query(params): Query<Params>) -> Result<Response> {
+    let node = app.node()?;
+    Ok(fragment(views::values::whole(&*node, &params).await))
 }
 
 /// A query changes no data, so the read-only token may run one. Only the query box sends htmx's header: another site

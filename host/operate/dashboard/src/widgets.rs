@@ -10,6 +10,8 @@ use numax_api_types::views::Severity;
 
 /// Characters of one text from a user, a guest or a peer.
 const MAX_TEXT: usize = 1000;
+/// Characters of a value that the viewer has opened. A history has 20 values, and each can have a megabyte.
+const MAX_WHOLE_VALUE: usize = 20_000;
 const MAX_KEY_IN_CELL: usize = 120;
 /// The characters at the end of a key that always stay visible. `.key-start` in app.css leaves room for them.
 const KEY_END: usize = 10;
@@ -22,6 +24,16 @@ pub(crate) fn text(untrusted: &str) -> String {
 /// Like [`text`], but keeps the line breaks. The element needs `white-space: pre-wrap`.
 pub(crate) fn lines(untrusted: &str) -> String {
     Vec::from_iter(clip(untrusted, MAX_TEXT).lines().map(printable)).join("\n")
+}
+
+/// A value beyond its preview. Of a very large one, it shows both ends and says so.
+pub(crate) fn whole_value(value: &str) -> Markup {
+    let shown = clip_middle(value, MAX_WHOLE_VALUE);
+    let lines: Vec<_> = shown.split('\n').map(printable).collect();
+    html! {
+        p.whole.mono { (lines.join("\n")) }
+        @if shown != value { p.muted { "The middle of this large value is left out. The command below prints all of it." } }
+    }
 }
 
 /// A key in a table cell. If the cell is too narrow, the browser shortens the start and the end stays visible.
@@ -82,6 +94,24 @@ pub(crate) fn alert(severity: Severity, message: &str, detail: Option<&str>) -> 
 
 pub(crate) fn failure(problem: Problem) -> Markup {
     alert(Severity::Error, &problem.detail, None)
+}
+
+/// Takes the place of details that cannot be shown, so that the viewer can still close them.
+pub(crate) fn no_details(title: &str, close_url: &str, reason: &Markup) -> Markup {
+    html! {
+        article id="details" {
+            header {
+                h2.mono { (text(title)) }
+                a href=(close_url) data-key="Escape" { "Close" }
+            }
+            div.reason { (reason) }
+        }
+    }
+}
+
+/// The name of a node in a table cell. Names often differ only at the end, so a long one wraps.
+pub(crate) fn author(name: &str) -> Markup {
+    html! { div.name { (or_dash(Some(name.to_owned()))) } }
 }
 
 pub(crate) fn or_dash(value: Option<String>) -> Markup {

@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use numax_api_types::format::counted;
 use numax_api_types::views::Severity;
-use numax_api_types::{JobAction, JobSelection, JobState, Problem, RuntimeControl};
+use numax_api_types::{JobAction, JobSelection, JobState, Problem, QueueFacts, QueueList, RuntimeControl};
 use serde::Deserialize;
 
 use crate::location::Params;
@@ -61,11 +61,30 @@ impl JobButton {
             Self::CancelFailed => ("Cancelled", JobAction::Cancel, failed),
             Self::Pause | Self::Resume => {
                 let queue = node.set_queue_paused(module, queue, self == Self::Pause).await?;
-                let done = if self == Self::Pause { "Paused" } else { "Resumed" };
-                return Ok(alert(Severity::Ok, &format!("{done} {}", queue.subject()), None));
+                return Ok(match self {
+                    Self::Pause => alert(Severity::Ok, &format!("Paused {}", queue.subject()), None),
+                    _ => released(&format!("Resumed {}", queue.subject()), &node.queues(), Some(&queue)),
+                });
             }
         };
-        let changed = node.change_jobs(module, queue, action, selection).await?;
-        Ok(alert(Severity::Ok, &format!("{done} {}", counted(changed.jobs, "job", "jobs")), None))
+        let changed = node.change_jobs(module.clone(), queue.clone(), action, selection).await?;
+        let done = format!("{done} {}", counted(changed.jobs, "job", "jobs"));
+        if action == JobAction::Cancel {
+            return Ok(alert(Severity::Ok, &done, None));
+        }
+        let list = node.queues();
+        let queue = list.queues.iter().find(|listed| listed.module == module && listed.queue == queue);
+        Ok(released(&done, &list, queue))
     }
+}
+
+/// The notice of an action that should let jobs start. It is a warning if they still cannot.
+fn released(done: &str, list: &QueueList, queue: Option<&QueueFacts>) -> Markup {
+    let warnings: Vec<_> = queue.and_then(QueueFacts::warning).into_iter().chain(list.warnings()).collect();
+    if warnings.is_empty() {
+        return alert(Severity::Ok, done, None);
+    }
+    let reasons: Vec<_> = warnings.iter().map(|warning| warning.what.as_str()).collect();
+    let steps: Vec<_> = warnings.iter().map(|warning| format!("Next: {}", warning.next)).collect();
+    alert(Severity::Warning, &format!("{done}, but {}", reasons.join(", and ")), Some(&steps.join("\n")))
 }

@@ -1,12 +1,15 @@
 //! The changes of a value. Finding them reads the log, so the page requests them once and updates skip them.
 
 use maud::{Markup, html};
-use numax_api_types::format::clock;
+use numax_api_types::format::{clip_middle, clock};
 use numax_api_types::views::Severity;
 use numax_api_types::{HistoryQuery, KeyChange, Problem, RuntimeIntrospection};
 
 use crate::location::{Params, View};
-use crate::widgets::{alert, command, stable_id, text};
+use crate::widgets::{alert, author, command, stable_id, text, whole_value};
+
+/// The characters that stand for a long value until the viewer opens it.
+const SUMMARY_CHARS: usize = 120;
 
 /// The card beside the list. It shows the current value, if there is one, and loads the changes.
 pub(super) async fn panel(
@@ -66,12 +69,26 @@ fn row(change: &KeyChange, show_family: bool) -> Markup {
     html! {
         tr {
             td.mono.muted title=(change.time) { (clock(change.time_ms)) }
-            td { div.name title=(text(&change.node)) { (text(&change.node)) } }
+            td { (author(&change.node)) }
             td.wrap {
                 @if show_family { span.tag { (change.family) } " " }
-                span.mono.muted[change.value.is_none()] { (text(&change.preview)) }
+                (value(change))
                 @if !change.entries.is_empty() { p.entries { "changed: " (text(&change.entries.join(", "))) } }
             }
+        }
+    }
+}
+
+/// A long value shows both of its ends, and opens to the whole text.
+fn value(change: &KeyChange) -> Markup {
+    let Some(value) = change.value.as_ref().filter(|_| change.preview.ends_with('…')) else {
+        return html! { span.mono.muted[change.value.is_none()] { (text(&change.preview)) } };
+    };
+    let whole = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    html! {
+        details.whole-value {
+            summary.mono { (text(&clip_middle(&whole, SUMMARY_CHARS))) }
+            (whole_value(&whole))
         }
     }
 }

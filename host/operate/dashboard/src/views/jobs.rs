@@ -5,11 +5,13 @@ use std::path::Path;
 use maud::{Markup, html};
 use numax_api_types::format::{clip_middle, count, counted, now_ms};
 use numax_api_types::views::Severity;
-use numax_api_types::{JobDetail, JobFacts, JobPage, JobQuery, JobState, QueueFacts, RuntimeIntrospection};
+use numax_api_types::{
+    JobDetail, JobFacts, JobPage, JobQuery, JobState, Problem, QueueFacts, RuntimeIntrospection,
+};
 
 use crate::actions::jobs::JobButton;
 use crate::location::{Params, View};
-use crate::widgets::{command, empty, failure, lines, or_dash, stable_id, state, text};
+use crate::widgets::{command, empty, failure, lines, no_details, or_dash, stable_id, state, text};
 
 const PAGE: usize = 50;
 
@@ -103,7 +105,7 @@ async fn open_queue(
         div.split.with-details[job.is_some()] {
             (page.map_or_else(failure, |page| list(&page, params)))
             @if let Some(job) = job {
-                (job.map_or_else(failure, |job| details(&job, params, &node.node().datastore, is_admin)))
+                (job.map_or_else(|problem| missing(problem, params), |job| details(&job, params, &node.node().datastore, is_admin)))
             }
         }
     }
@@ -146,6 +148,15 @@ fn job_row(job: &JobFacts, params: &Params) -> Markup {
             td.clipped.job-error { (or_dash(job.error.as_deref().and_then(|error| error.lines().next()).map(str::to_owned))) }
         }
     }
+}
+
+/// A job that the viewer has just retried or cancelled is usually gone, which is no error.
+fn missing(problem: Problem, params: &Params) -> Markup {
+    let reason = match problem.status {
+        404 => html! { p { strong { "Finished or cancelled." } " This job is no longer stored." } },
+        _ => failure(problem),
+    };
+    no_details(params.job.as_deref().unwrap_or_default(), &View::Jobs.url(&params.without_details()), &reason)
 }
 
 fn details(

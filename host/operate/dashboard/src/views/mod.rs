@@ -9,7 +9,7 @@ mod modules;
 mod operations;
 pub(crate) mod sql;
 mod throughput;
-mod values;
+pub(crate) mod values;
 mod versions;
 
 use maud::{Markup, html};
@@ -65,11 +65,11 @@ pub(crate) async fn controls(node: &dyn RuntimeIntrospection, view: View, params
     }
 }
 
-/// A change of the filter replaces both the content and its stream.
+/// A change of the filter replaces both the content and its stream. app.js repeats a request that fails or times out.
 fn filter(view: View, params: &Params, fields: Markup) -> Markup {
     html! {
         form id="filter" hx-get=(view.path()) hx-trigger="input delay:250ms, submit" hx-sync="this:replace"
-            hx-target="#live" hx-select="#live > *" {
+            hx-target="#live" hx-select="#live > *" hx-config=r#"{"timeout":10000}"# {
             input name="prefix" value=(params.prefix) placeholder="Key prefix" aria-label="Key prefix"
                 autocomplete="off" autocapitalize="off" spellcheck="false" data-key="/";
             (fields)

@@ -41,7 +41,7 @@ fn row(operation: &Operation) -> Markup {
     html! {
         tr id=(stable_id(operation.seq)) {
             td.mono.muted { (clock(operation.time_ms)) }
-            td { (text(&operation.author)) @if !operation.remote { " " span.tag { "this node" } } }
+            td.wrap { (text(&operation.author)) @if !operation.remote { " " span.tag { "this node" } } }
             td.mono { a href=(View::Values.url(&value)) { (key_cell(&operation.short_key())) } }
             td { span.tag { (family) } }
             td.mono { (text(&operation.change)) }

@@ -83,6 +83,7 @@ pub(crate) fn query_box(modules: &[ModuleFacts], params: &Params) -> Markup {
                 button name="explain" value="true" { "Explain" }
             }
         }
+        p id="outdated" class="muted" hidden { "The query has changed. This is the result of the previous one." }
         div id="result" aria-live="polite" {}
     }
 }
@@ -91,8 +92,26 @@ pub(crate) fn query_box(modules: &[ModuleFacts], params: &Params) -> Markup {
 pub(crate) async fn run(node: &dyn RuntimeIntrospection, form: QueryForm) -> Result<Markup, Problem> {
     let QueryForm { module, statement, parameters, explain } = form;
     let parameters = Some(parameters).filter(|text| !text.trim().is_empty());
-    let result = node.sql(module, SqlQuery { statement, parameters, explain }).await?;
+    let result = node.sql(module.clone(), SqlQuery { statement, parameters, explain }).await;
+    let result = result.map_err(|problem| name_modules(problem, &module, &node.modules()))?;
     Ok(if explain { plan(&result) } else { rows(&result) })
+}
+
+/// The view lists the tables of all modules, but a query sees only those of the selected one.
+fn name_modules(problem: Problem, selected: &str, modules: &[ModuleFacts]) -> Problem {
+    let Some((_, rest)) = problem.detail.split_once("no such table: ") else { return problem };
+    let table = rest.split([' ', ';', ',']).next().unwrap_or_default();
+    let has_table = |tables: &TablesFacts| tables.columns.keys().any(|name| name.eq_ignore_ascii_case(table));
+    let owners: Vec<_> = with_tables(modules)
+        .into_iter()
+        .filter(|(_, tables)| has_table(tables))
+        .map(|(name, _)| name)
+        .collect();
+    let advice = match owners.is_empty() {
+        true => String::new(),
+        false => format!(" To query {table}, select {}.", owners.join(" or ")),
+    };
+    Problem { detail: format!("{problem}\nThe selected module is {selected}.{advice}"), ..problem }
 }
 
 fn plan(result: &SqlResult) -> Markup {

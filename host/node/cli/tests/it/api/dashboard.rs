@@ -78,6 +78,7 @@ fn every_url_needs_a_token_and_a_known_host() {
         "compare",
         "history",
         "query",
+        "value",
         "actions/stop",
         "a/b",
     ]) {
@@ -166,6 +167,7 @@ fn the_query_box_takes_the_read_token_and_shows_cells_as_text() {
     assert!(!rows.contains("<img") && !rows.contains("<b>"), "{rows}");
     query(&format!("{titles}&parameters=&explain=true")).expect(200, "SEARCH articles");
     query("statement=SELECT+*+FROM+%22%3Cb%3E%22").expect(422, "&lt;b&gt;");
+    query("statement=SELECT+*+FROM+orders").expect(422, "The selected module is app.");
     dashboard.get("query?module=app&statement=SELECT+1").expect(403, "own pages");
 }
 
@@ -207,6 +209,9 @@ fn hostile_and_large_values_stay_short_text() {
     let mut bodies = Vec::from(paths.map(|path| dashboard.get(&format!("{path}{encoded}")).body));
     assert!(bodies[0].contains(r"&lt;script&gt;\x1b[2J"), "{}", bodies[0]);
     bodies.push(dashboard.get("values?value=registers/large").expect(200, "&lt;&lt;…").body);
+    bodies.push(dashboard.get(&format!("value?value=maps/{encoded}")).expect(200, "&lt;script&gt;").body);
+    let large = dashboard.get("value?value=registers/large").expect(200, "is left out").body;
+    assert!(large.len() < 100_000);
     bodies.push(operations.find(|line| line.contains("&lt;script&gt;")).unwrap());
     for body in bodies {
         assert!(!body.contains("<script>") && !body.contains('\x1b') && body.len() < 40_000, "{body}");
@@ -264,9 +269,11 @@ fn a_jobs_payload_and_error_stay_text_and_its_buttons_need_the_admin_token() {
     };
     post("cancel", READ_TOKEN).expect(403, "read-only");
     post("pause", TOKEN).expect(200, "Paused the queue mail of jobs");
-    post("retry-failed", TOKEN).expect(200, "Retried 1 job");
+    post("retry-failed", TOKEN).expect(200, "Retried 1 job, but the queue is paused");
     post("cancel-failed", TOKEN).expect(409, "no failed jobs");
     post("cancel", TOKEN).expect(200, "Cancelled 1 job");
     post("retry", TOKEN).expect(404, "no job");
+    let gone = dashboard.get(&format!("jobs?{queue}&job={id}")).expect(200, "Finished or cancelled").body;
+    assert!(gone.contains(">Close</a>") && !gone.contains("there is no job"), "{gone}");
     post("resume", TOKEN).expect(200, "Resumed");
 }
