@@ -84,7 +84,7 @@ pub(crate) async fn enqueue(
 
 fn running_module(modules: &Modules, name: &str) -> Result<Module, Problem> {
     let shown = printable(name);
-    let status = modules.status(name).ok_or_else(|| {
+    let status = modules.all().remove(name).ok_or_else(|| {
         Problem::absent(format!("this node has no module {shown}; ask a node that runs it"))
     })?;
     let state = status.state;
