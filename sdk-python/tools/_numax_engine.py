@@ -68,7 +68,7 @@ def next_id() -> str:
 
 vars(host).update(send=send, next_id=next_id)
 
-# The standard library is inside componentize-py. It is copied out to be packed, with the SDK and its `ssl`.
+# The standard library is inside componentize-py. It is copied out to be packed, with the SDK and its `ssl` and `pwd`.
 SOURCE = Path(__file__).parent
 UNUSABLE = {"ctypes", "curses", "ensurepip", "idlelib", "pydoc_data", "tkinter", "turtle.py", "turtledemo", "venv"}
 for root, pattern in ((Path("/python"), "**/*.py"), (SOURCE, "numax/**/*.py")):
@@ -78,6 +78,7 @@ for root, pattern in ((Path("/python"), "**/*.py"), (SOURCE, "numax/**/*.py")):
             copy.parent.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(file, copy)
 shutil.copyfile(SOURCE / "numax/_guest/tls.py", SOURCE / "stdlib/ssl.py")
+shutil.copyfile(SOURCE / "numax/_guest/users.py", SOURCE / "stdlib/pwd.py")
 
 # componentize-py keeps the `weakref.finalize` that it finds after this import. `load` puts the real one back.
 FINALIZE, weakref.finalize = weakref.finalize, handles.Finalizer

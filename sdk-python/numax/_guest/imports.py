@@ -17,7 +17,6 @@ ADAPTERS = {
     "django.core.handlers.base": ("frameworks", "adapt_django_views"),
     "django.core.handlers.exception": ("frameworks", "adapt_django_middleware"),
     "flask.app": ("frameworks", "adapt_flask"),
-    "getpass": ("machine", "adapt_getpass"),
     "hashlib": ("stdlib", "adapt_hashlib"),
     "http.client": ("http_client", "adapt_http_client"),
     "httpx": ("httpx_transport", "adapt_httpx"),

@@ -6,44 +6,21 @@ No answer reveals anything about the node.
 from __future__ import annotations
 
 import os
-import posixpath
 from typing import Any
 
-from numax._guest.tree import HOME
+HOST = "localhost"
+ADDRESS = "127.0.0.1"
+USER = "numax"
 
-HOST, ADDRESS, USER = "localhost", "127.0.0.1", "numax"
-
-_expanduser = posixpath.expanduser
-
-
-def expanduser(path: Any) -> Any:
-    """`~` is the variable HOME if that is set, and otherwise a folder in the instance's memory."""
-    expanded = _expanduser(path)
-    first, slash, rest = os.fsdecode(expanded).partition("/")
-    if first not in ("~", f"~{USER}"):
-        return expanded
-    return os.fsencode(HOME + slash + rest) if isinstance(expanded, bytes) else HOME + slash + rest
+USER_ID = 0
+"""WASI names this as the owner of every file."""
 
 
 def install() -> None:
-    """Adapts the modules that every interpreter has imported."""
+    """Adapts `os`, which every interpreter has imported."""
     system = os.uname()
     uname = os.uname_result((system.sysname, HOST, *system[2:]))
-    vars(posixpath).update(expanduser=expanduser)
-    # The owner of every file is 0 too.
-    vars(os).update(uname=lambda: uname, getlogin=lambda: USER, getuid=lambda: 0)
-
-
-def adapt_getpass(getpass: Any) -> None:
-    from_variables = getpass.getuser
-
-    def getuser() -> str:
-        try:
-            return str(from_variables())
-        except OSError:
-            return USER
-
-    getpass.getuser = getuser
+    vars(os).update(uname=lambda: uname, getlogin=lambda: USER, getuid=lambda: USER_ID)
 
 
 def adapt_socket(socket: Any) -> None:
