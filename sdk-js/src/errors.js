@@ -53,6 +53,9 @@ export const LONG_TIMER = 1000;
 /** `origin` is an error without a message, made where the timer was set. */
 export function reportTimer(origin) {
   const frames = describe(origin).replace(/^.*/, '');
+  // A package may leave a timer for its own purposes, as React does. A forgotten `await` is at most one call away from the timer.
+  const callers = frames.split('\n').filter((frame) => frame && !frame.includes('/src/testing/'));
+  if ([callers[0], callers[1]].every((frame) => frame?.includes('node_modules'))) return;
   console.warn(`the handler ended before a timer fired, so the code after it may never run; await the timer or clear it${frames}`);
 }
 
