@@ -10,6 +10,7 @@ mod discovery;
 mod drivers;
 mod guests;
 mod guide;
+mod libraries;
 mod login;
 mod managed;
 mod nginx;
@@ -73,6 +74,7 @@ const GUESTS: &[GuestCase] = &[
     ("browser", browser::TOOLS, browser::example_apps),
     ("login", login::TOOLS, login::libraries),
     ("drizzle_and_kysely", &[], orms::drizzle_and_kysely),
+    ("common_libraries", &[], libraries::common),
     ("sqlalchemy", &[], drivers::sqlalchemy),
     ("gorm_and_sqlx", &[], drivers::gorm_and_sqlx),
     ("legacy_c", &[("clang", "clang"), ("wasm-ld", "lld")], guests::legacy_c),

@@ -48,6 +48,8 @@ class Upstream(BaseHTTPRequestHandler):
                 self.respond(b"ok", ("X-Tea", "green"), ("X-Tea", "black"))
             case ["header", name]:
                 self.respond(" | ".join(self.headers.get_all(name, ["(absent)"])).encode("latin-1"))
+            case ["framing"]:
+                self.respond(self.headers.get("Transfer-Encoding", self.headers.get("Content-Length", "none")).encode())
             case ["agent"]:
                 self.respond(b"sent" if "User-Agent" in self.headers else b"absent")
             case ["method"]:

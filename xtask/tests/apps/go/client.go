@@ -48,6 +48,13 @@ var clientCases = map[string]func() any{
 	"lengths": func() any {
 		return fmt.Sprint(must(http.Get(up+"/plain")).ContentLength, must(http.Get(up+"/empty")).ContentLength)
 	},
+	"framing": func() any {
+		var all []string
+		for _, method := range []string{"GET", "DELETE", "OPTIONS", "PUT"} {
+			all = append(all, text(http.DefaultClient.Do(must(http.NewRequest(method, up+"/framing", nil)))))
+		}
+		return strings.Join(all, " ")
+	},
 	"wrong-length": func() any {
 		request := must(http.NewRequest("POST", up+"/count", strings.NewReader("tea")))
 		request.ContentLength = 9

@@ -48,6 +48,7 @@ export const calls = {
   'denied-redirect': (f) => f(via(302, denied()), follow).catch(why),
   'denied-form': (f) => f(denied(), post(formOf({ f: new File([new Uint8Array(3_000_000)], 'a') }))).catch(why),
   lengths: (f) => Promise.all([{}, post(), post('ü'), post(new Blob(['tea']))].map((init) => text(f(up('/header/content-length'), init)))),
+  framing: (f) => Promise.all(['GET', 'DELETE', 'OPTIONS', 'PUT'].map((method) => text(f(up('/framing'), { method })))),
   defaults: (f) => Promise.all(['/agent', '/header/accept', '/gzip'].map((path) => text(f(up(path))))),
   'no-body': async (f) => [(await f(up('/empty'))).body, (await f(up('/gzip'), { method: 'HEAD' })).body],
   'send-stream': (f) => text(f(up('/echo'), post(streamOf(bytes('t'), bytes(''), bytes('ea'))))),

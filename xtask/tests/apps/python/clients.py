@@ -1,9 +1,15 @@
 """The HTTP clients. Each case gets the origin of the upstream server."""
 
 import asyncio
+import getpass
 import http.client
+import os
+import platform
+import smtplib
+import socket
 import ssl
-from urllib.request import urlopen
+from pathlib import Path
+from urllib.request import Request, urlopen
 
 import httpx
 import requests
@@ -45,7 +51,25 @@ async def cancelled(origin):
         await asyncio.wait_for(client.get(f"{origin}/slow"), 0.1)
 
 
+def framing(origin):
+    """requests names a length of 0 itself."""
+    responses = [urlopen(Request(f"{origin}/framing", method=method)).read().decode() for method in ("GET", "DELETE", "OPTIONS", "PUT")]
+    return [*responses, requests.delete(f"{origin}/framing").text]
+
+
+def home(_):
+    settings = Path("~/.config/tea.ini").expanduser()
+    existed = settings.exists()
+    settings.parent.mkdir(parents=True)
+    settings.write_text("green")
+    return existed, (Path.home() / ".config/tea.ini").read_text(), os.path.expanduser(b"~numax/a"), os.path.expanduser("~other/a")
+
+
 CASES = {
+    "home": home,
+    "names": lambda _: (socket.gethostname(), socket.getfqdn(), platform.node(), getpass.getuser(), smtplib.SMTP().local_hostname),
+    "platform": lambda _: (platform.python_version(), platform.system(), platform.release(), platform.machine()),
+    "framing": framing,
     "urllib": lambda up: urlopen(f"{up}/moved").read(),
     "urllib-post": lambda up: urlopen(f"{up}/echo", iter([b"green0\r\n", b"tea"])).read().split(),
     "urllib-denied": lambda up: urlopen(unlisted(up)),

@@ -27,6 +27,9 @@ fn handle(request: Request) -> Result<Response> {
             let call = fetch(format!("{upstream}/header/{name}")).header(name, "a=1").header(name, "b=2");
             call.send()?.map(|body| body.0.into())
         }
+        ["framing", method] => {
+            fetch(format!("{upstream}/framing")).method(method).send()?.map(|body| body.0.into())
+        }
         ["error"] => {
             (0..40).for_each(|_| eprintln!("{}", "noise ".repeat(120)));
             Err("no tea left")?
