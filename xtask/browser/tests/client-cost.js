@@ -1,29 +1,28 @@
 // Measures what one changed row among 5,000 costs a client, and how soon a browser on another node shows it.
-// Run it in xtask/browser: NUMAX=path/to/numax node tests/client-cost.js
+// Run it in xtask/browser: NUMAX=path/to/numax node tests/client-cost.js. The variable ROWS sets another number of rows.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Balancer } from './balancer.js';
 import { launchBrowser, load, openProfile, sql, startCluster } from './client-setup.js';
 import { allShow } from './wait.js';
 
-const ROWS = 5000;
+const ROWS = Number(process.env.ROWS ?? 5000);
 const ROWS_PER_REQUEST = 500;
 const EDITS = 41;
 
-test('one changed row among 5,000', async (t) => {
+test(`one changed row among ${ROWS}`, async (t) => {
   const { urls } = await startCluster();
   for (let first = 0; first < ROWS; first += ROWS_PER_REQUEST) {
-    const values = Array.from({ length: ROWS_PER_REQUEST }, (_, index) => `('cost', 'n${first + index}', 'A note of ordinary length', 0)`);
+    const values = Array.from({ length: Math.min(ROWS_PER_REQUEST, ROWS - first) }, (_, index) => `('cost', 'n${first + index}', 'A note of ordinary length', 0)`);
     await sql(urls[0], [`INSERT INTO notes VALUES ${values} ON CONFLICT DO NOTHING`]);
   }
   const browser = await launchBrowser();
   const tabs = [];
   for (const url of urls.slice(0, 2)) {
-    const profile = await openProfile(t, browser, url);
-    // The page and the client come from the node, with no proxy in between.
-    await profile.context.route('/blank', (route) => route.fulfill({ contentType: 'text/html', body: '<!doctype html>' }));
-    await profile.context.route('/client.js', (route) => route.continue({ url: `${url}/_numax/client.js` }));
+    const proxy = await new Balancer().start(t, [url]);
+    const profile = await openProfile(t, browser, proxy.url);
     await profile.signIn('cost');
     tabs.push(await profile.openTab('cost'));
   }
@@ -37,7 +36,7 @@ test('one changed row among 5,000', async (t) => {
 
   const delays = [];
   for (let edit = 0; edit < EDITS; edit++) {
-    const row = { id: `n${edit * 100}`, text: `An edited note, number ${edit}` };
+    const row = { id: `n${(edit * 101) % ROWS}`, text: `An edited note, number ${edit}` };
     await receiver.evaluate(({ text }) => {
       window.shownAt = new Promise((resolve) => {
         const stop = window.notes.subscribe(({ rows }) => {
