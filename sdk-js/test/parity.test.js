@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import test from 'node:test';
+import { fetch as sdkFetch } from '@numax/sdk';
 import { node } from '@numax/sdk/test';
 import * as app from './parity-app.js';
 
@@ -21,4 +22,12 @@ test("the SDK's fetch follows a redirect only when asked", async (t) => {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   t.after(() => server.close());
   assert.deepEqual(await ask('/redirects', { method: 'POST', body: `http://127.0.0.1:${server.address().port}` }), [302, 302, 200]);
+});
+
+test("the option `signal` replaces the default timeout of the SDK's fetch", async (t) => {
+  t.mock.method(globalThis, 'fetch', async () => new Response('tea'));
+  const { mock } = t.mock.method(AbortSignal, 'timeout');
+  const { signal } = new AbortController();
+  for (const init of [{}, { signal }, { signal, timeout: 5000 }]) await sdkFetch('http://shop.example', init);
+  assert.deepEqual(mock.calls.map((call) => call.arguments[0]), [30_000, 5000]);
 });
