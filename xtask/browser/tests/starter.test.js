@@ -30,6 +30,13 @@ test('the page of a new project follows changes on another node', withLogs(async
   await allShow(pages, items, ['bread', 'tea']);
   await allShow(pages, (page) => page.locator('li.waiting, output:not(:empty)').count(), 0);
 
+  // No URL can name the item "..", so the module refuses the request.
+  await pages[0].fill('input', '..');
+  await pages[0].keyboard.press('Enter');
+  await allShow([pages[0]], (page) => page.textContent('output'), /^PUT \/: /);
+  await pages[0].getByRole('button', { name: 'Discard the change' }).click();
+  await allShow([pages[0]], (page) => page.textContent('output'), '');
+
   // The printed link signs in to the dashboard, which follows its node through a restart.
   const { host, password } = new URL(dashboards[1]);
   await signIn(pages[1], host, password);
