@@ -205,7 +205,14 @@ test('a reset link works in the page, and once across nodes', withLogs(async (t)
     await converged();
     return link;
   };
-  await page.goto(await tokenFor('carol@example.com'));
+  const older = await tokenFor('carol@example.com');
+  await submit(page, 'Forgot password', 'carol@example.com', '', /gets a link/);
+  const links = () => mail.messages().filter(({ to, subject }) => to === 'carol@example.com' && subject === 'Reset your password');
+  const newer = await eventually(() => links().find(({ text }) => !text.includes(older)).text.match(/http\S+/)[0]);
+  await converged();
+  const tab = await openTab(page);
+  await tab.goto(older);
+  await page.goto(newer);
   await page.fill('[name=newPassword]', 'a new password');
   let resets = 0;
   page.on('request', (request) => request.url().endsWith('/reset-password') && resets++);
@@ -213,6 +220,10 @@ test('a reset link works in the page, and once across nodes', withLogs(async (t)
   await button(page, 'Set password').evaluate((element) => [element.click(), element.click()]);
   await allShow([page], status, 'Your password is changed.');
   assert.equal(resets, 1);
+  await converged();
+  await tab.fill('[name=newPassword]', 'by the older link');
+  await button(tab, 'Set password').click();
+  await allShow([tab], status, /^This link has expired or has been used/);
   await submit(page, 'Sign in', 'carol@example.com', 'a new password', /^carol@/);
   await button(page, 'Sign out').click();
 
