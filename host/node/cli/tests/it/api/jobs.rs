@@ -164,7 +164,8 @@ fn an_operator_starts_a_job_that_survives_a_kill() {
     assert!(last_night.contains("T03:00:00") && age_ms < DAY_MS, "{last_night}");
     let (leap_day, age_ms) = occurrence("leap");
     assert!(leap_day.contains("-02-29T00:00:00") && age_ms < 4 * 366 * DAY_MS, "{leap_day}");
-    jobs("run report").expect(0, &["for the occurrence at", "the queue is paused"]);
+    let said = jobs("run report").expect(0, &["the queue is paused"]).out;
+    assert!(said.contains("in the queue report of jobs, for the occurrence at"), "{said}");
     until("the schedule keeps its own job", || counts(&node, "report") == [3, 0, 0]);
 
     // The guest knows no such step, so its only attempt fails.
