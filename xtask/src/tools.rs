@@ -27,7 +27,11 @@ pub struct Tool {
 
 pub const ACTIONLINT: Tool = Tool { program: "actionlint", package: "actionlint=1.7.12" };
 pub const COSIGN: Tool = Tool { program: "cosign", package: "cosign=3.0.4" };
+pub const ETCD: Tool = Tool { program: "etcd", package: "etcd=3.4.16" };
 pub const HELM: Tool = Tool { program: "helm", package: "kubernetes-helm=4.2.0" };
+pub const KUBE_APISERVER: Tool = Tool { program: "kube-apiserver", package: "kubernetes-server=1.34.3" };
+pub const KUBE_CONTROLLER_MANAGER: Tool = Tool { program: "kube-controller-manager", ..KUBE_APISERVER };
+pub const KUBECTL: Tool = Tool { program: "kubectl", package: "kubernetes-client=1.34.3" };
 pub const SHELLCHECK: Tool = Tool { program: "shellcheck", package: "shellcheck=0.11.0" };
 
 impl Tool {

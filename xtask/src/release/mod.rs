@@ -1,18 +1,23 @@
 //! `cargo xtask release --check`: everything that must pass before a release. See docs/guides/releasing.md.
 
 mod chart;
+mod control_plane;
+mod debian;
+mod kubernetes;
 pub mod platforms;
 mod pods;
 mod report;
 mod steps;
+mod systemd;
 mod unit;
+mod wine;
 mod workflows;
 
 use crate::dist::VERSION;
 use crate::lan::network;
 use crate::tools::Unavailable;
 use crate::{shell, skips};
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use report::{Row, Status};
 use std::collections::BTreeSet;
 use std::fs;
@@ -41,7 +46,7 @@ pub struct Options {
     #[arg(conflicts_with = "only", hide_possible_values = true)]
     skip: Vec<String>,
     /// The tag to release. It must match the version, and every step must run.
-    #[arg(long, conflicts_with_all = ["only", "skip", "program"])]
+    #[arg(long, conflicts_with_all = ["only", "skip", "program", "windows_program"])]
     tag: Option<String>,
     #[command(flatten)]
     context: Context,
@@ -50,7 +55,7 @@ pub struct Options {
 /// Runs the selected steps, also after one has failed, and prints the table.
 pub fn run(options: &Options) -> Result<()> {
     if network::given().is_some() {
-        return pods::form_a_cluster();
+        return options.run_isolated();
     }
     let chart = fs::read_to_string(shell::root().join("deploy/helm/numax/Chart.yaml"))?;
     check_versions(options.tag.as_deref(), &chart)?;
@@ -70,6 +75,17 @@ pub fn run(options: &Options) -> Result<()> {
 }
 
 impl Options {
+    /// Continues a step that has started this program again, in namespaces of its own.
+    fn run_isolated(&self) -> Result<()> {
+        match (self.only.join(",").as_str(), &self.context.windows_program) {
+            ("pods", _) => pods::form_a_cluster(),
+            ("kubernetes", _) => kubernetes::operate(),
+            ("systemd", _) => systemd::operate(),
+            ("wine", Some(program)) => wine::replicate(program),
+            (steps, _) => bail!("--only {steps} does not run in namespaces of its own"),
+        }
+    }
+
     fn run_step(&self, (step, work): Step) -> Row {
         let start = Instant::now();
         let is_in = |names: &[String]| names.iter().any(|name| name == step);
@@ -124,7 +140,6 @@ fn check_versions(tag: Option<&str>, chart: &str) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use anyhow::bail;
     use clap::Parser;
 
     fn parse(flags: &str) -> Result<Options, clap::Error> {

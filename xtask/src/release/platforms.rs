@@ -38,7 +38,8 @@ pub fn check(options: &Options) -> Result<()> {
     shell::run(check.args(["--config", "profile.dev.opt-level=0"]).env("CARGO_INCREMENTAL", "0"))
 }
 
-fn add_target(target: &str) -> Result<()> {
+/// Installs the standard library of a target, if it is missing.
+pub fn add_target(target: &str) -> Result<()> {
     let library =
         shell::output(shell::program("rustc").args(["--print", "target-libdir", "--target", target]))?;
     if Path::new(library.trim()).is_dir() {

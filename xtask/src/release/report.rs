@@ -8,7 +8,7 @@ Not covered by this command:
   linking and running on macOS and Windows   the release workflow
   keyless signing                            the release workflow
   building and running the image             the release workflow
-  `helm install`, starting the unit          Kubernetes, systemd
+  starting the chart's containers            a Kubernetes cluster
   24 hours of fuzzing, a soak of 7 days      `xtask fuzz`, `xtask soak`
 ";
 

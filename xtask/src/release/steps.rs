@@ -1,7 +1,7 @@
 //! The steps of a release check.
 
 use super::report::Status;
-use super::{chart, platforms, pods, unit, workflows};
+use super::{chart, kubernetes, platforms, pods, systemd, unit, wine, workflows};
 use crate::dist::{self, binary, mirror, sbom, sign};
 use crate::gate::Inconclusive;
 use crate::lan::network;
@@ -20,7 +20,7 @@ pub type Outcome = Result<(Status, String)>;
 pub type Step = (&'static str, fn(&Context) -> Outcome);
 
 /// In the order in which they run. The quick ones come first.
-pub const STEPS: [Step; 22] = [
+pub const STEPS: [Step; 25] = [
     ("workflows", |_| passed(workflows::lint(), "actionlint, shellcheck, pins, permissions")),
     ("dependencies", |context| Ok((Status::Passed, dependencies::check_all(context.advisories.clone())?))),
     ("sbom", |_| passed(validate_sboms(), "five platforms, CycloneDX 1.5")),
@@ -31,10 +31,23 @@ pub const STEPS: [Step; 22] = [
     ("pods", |context| {
         passed(pods::check(context.program()?, &context.guest()?), "three processes from the rendered chart")
     }),
+    ("kubernetes", |context| {
+        passed(
+            kubernetes::check(context.program()?, &context.guest()?),
+            "the chart against an API server, without a kubelet",
+        )
+    }),
+    ("systemd", |context| {
+        passed(systemd::check(context.program()?, &context.guest()?), "the unit in a Debian container")
+    }),
     ("platforms", |_| {
         passed(platforms::check(&platforms::Options::default()), "cargo check for five targets")
     }),
     ("arm64", |context| passed(platforms::serve_on_arm64(&context.guest()?), "one request under qemu")),
+    ("wine", |context| {
+        let checked = wine::check(context.program()?, &context.guest()?, context.windows_program.as_deref());
+        passed(checked, "a build for the GNU target under Wine, not Windows")
+    }),
     ("profiling", |_| {
         let check = ["check", "--locked", "-p", "numax-cli", "--features", "console,heap-profile"];
         passed(shell::run(shell::cargo().args(check)), "cargo check with the profiling features")
@@ -68,6 +81,9 @@ pub struct Context {
     /// Use this program instead of building one. The `gate` step expects the dist profile.
     #[arg(long, value_name = "PATH")]
     pub program: Option<PathBuf>,
+    /// Use this numax.exe in the `wine` step instead of building one.
+    #[arg(long, value_name = "PATH")]
+    pub windows_program: Option<PathBuf>,
     /// A .tar.gz of github.com/rustsec/advisory-db [default: NUMAX_ADVISORIES].
     #[arg(long, value_name = "FILE")]
     advisories: Option<PathBuf>,
