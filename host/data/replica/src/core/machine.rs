@@ -274,6 +274,11 @@ impl Machine {
             }
             Event::Hurry => (self.unflushed, self.urgent) = (true, true),
         }
+        if self.core.are_decisions_due {
+            // Only a group writes the node-local values of decided turns and frees their local locks. An idle node has no next one.
+            self.core.run_group(Vec::new(), 0);
+            self.written();
+        }
         self.core.note_crowding();
         self.plan(now, &mut effects);
         effects.leaving = self.leaving();

@@ -146,6 +146,8 @@ pub struct Core {
     taken_back: bool,
     pending: pending::Pending,
     sessions: BTreeMap<Origin, undecided::Session>,
+    /// The rows may decide proposals that no group has looked at: they were just opened, or replaced by a state transfer.
+    are_decisions_due: bool,
     recent: recent::Recent,
     clocks: Clocks,
     low: low::LowSpace,

@@ -91,6 +91,7 @@ impl Core {
         let mut core = Self {
             pending: Pending::new(config.pending_bytes),
             sessions: BTreeMap::new(),
+            are_decisions_due: false,
             recent: Recent::default(),
             config,
             disk,

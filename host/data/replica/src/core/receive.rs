@@ -488,6 +488,7 @@ impl Core {
             return Ok(None);
         };
         if !self.sessions.is_empty() {
+            self.are_decisions_due = true;
             rows.staging.layers = Some(undecided::layers(&mut self.sessions, &mut rows, &Vec::new()));
             rows.publish(self.log.end());
         }

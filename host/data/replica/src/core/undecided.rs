@@ -126,6 +126,7 @@ impl Core {
                 Undecided { number: dot.seq, local: log::decode_local(record)?, ..Undecided::default() };
             self.sessions.entry(dot.origin).or_default().undecided.push_back(undecided);
         }
+        self.are_decisions_due = self.has_undecided();
         let layers = layers(&mut self.sessions, &mut self.now, &Decided::new());
         self.now.shared.state_mut().layers = layers;
         Ok(())
@@ -187,6 +188,7 @@ impl Core {
 
     /// Frees what the decided proposals have held. Readers see the group that has decided them.
     pub(super) fn finish_decisions(&mut self, decided: Decided) {
+        self.are_decisions_due = false;
         for (origin, count) in decided {
             let Some(session) = self.sessions.get_mut(&origin) else { continue };
             let published = self.now.vector.get(&origin);

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 
 use bytes::Bytes;
 use numax_crdt::{Dot, Kind, NodeId, Origin, Range};
+use numax_replica::core::machine::{Event, Machine};
 use numax_replica::{BrokenSession, CommitError, Core, Draft, DraftError, Durability, Request, Response};
 use numax_store::{Disk, DiskError, DiskFile, FaultPlan, Faults, Low, MemDisk, MemGenerations, Survives};
 
@@ -124,6 +125,29 @@ fn local_writes_wait_for_the_decision_across_a_crash() {
     let holder = holder.crash(Survives::SyncedOnly).unwrap();
     assert!(holder.draft().kv_exists(b"kept").unwrap() && !holder.draft().kv_exists(b"void").unwrap());
     assert!(!holder.core.has_undecided());
+}
+
+#[test]
+fn local_writes_follow_a_state_transfer_without_another_commit() {
+    let [mut holder, mut taker] = [1, 2].map(Node::new);
+    try_propose(&mut holder, |draft| {
+        draft.counter_increment(&key("n"), 1).unwrap();
+        draft.kv_set(b"kept", bytes("1")).unwrap();
+    })
+    .unwrap();
+    taker.pull(&mut holder).unwrap();
+    publish(&mut taker, 1);
+    while holder.take_page(&mut taker, 1 << 16).is_some() {}
+    assert_eq!(holder.counter("n"), 1);
+
+    let restarted = holder.copy();
+    for node in [holder, restarted] {
+        let mut machine = Machine::new(node.core);
+        machine.step(0, Event::Hurry);
+        let mut draft = Draft::new(machine.core.reader(), 7);
+        draft.load_inline(true);
+        assert!(draft.kv_exists(b"kept").unwrap() && !machine.core.has_undecided());
+    }
 }
 
 #[test]
