@@ -62,8 +62,8 @@ pub(crate) fn open(
     // orderly stop the rows include the whole log.
     let mut unproven = None;
     if last.end != synced {
-        match write_anew(&disk, &last) {
-            Ok(file) => last.file = file,
+        match write_anew(&disk, &mut last) {
+            Ok(()) => {}
             Err(LogError::Disk(DiskError::NoSpace { .. })) => unproven = sync_in_place(&disk, &last, synced)?,
             Err(error) => return Err(error.into()),
         }
@@ -129,15 +129,19 @@ fn is_segment_or_copy(name: &str) -> bool {
 /// Syncing the file again is not enough: if a sync failed in the last process, the kernel marks the lost pages clean,
 /// so that another sync succeeds and proves nothing, while reads come from memory. Only rewritten bytes are known to
 /// get to the disk. It is one segment, and only after an unclean end.
-fn write_anew(disk: &Arc<dyn Disk>, part: &Found) -> Result<Arc<dyn DiskFile>, LogError> {
+fn write_anew(disk: &Arc<dyn Disk>, part: &mut Found) -> Result<(), LogError> {
     let name = part.segment.file();
     let copy = format!("{name}{TEMPORARY}");
     let file = disk.create(&copy)?;
     // Do not leave the copy on a full disk.
     copy_synced(part, &*file).inspect_err(|_| drop(disk.remove(&copy)))?;
-    disk.rename(&copy, &name)?;
-    disk.sync_dir(DIR)?;
-    Ok(file)
+    // This closes the segment. Wine, and Windows on some file systems, cannot replace an open file.
+    part.file = file;
+    if let Err(error) = disk.rename(&copy, &name) {
+        part.file = disk.open_append(&name)?;
+        return Err(error.into());
+    }
+    Ok(disk.sync_dir(DIR)?)
 }
 
 /// Makes the end of the log durable on a disk that has no room for a copy of its last segment.
