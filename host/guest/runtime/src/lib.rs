@@ -24,6 +24,7 @@ mod linker;
 mod live;
 mod module;
 pub mod native;
+mod opaque;
 mod outbound;
 mod reactive;
 mod runtime;

@@ -11,6 +11,7 @@ pub(crate) use script::JobScript;
 use crate::api::bindings::job::Returned;
 use crate::error::{Restart, RunError};
 use crate::module::Module;
+use crate::opaque::Opaque;
 use crate::runtime::Runtime;
 use crate::session::Session;
 use instance::Failure;
@@ -33,7 +34,7 @@ const RATE_INTERVAL: Duration = Duration::from_millis(20);
 /// Runs the jobs of one version of a module. It has no task and no timer while no job runs.
 pub struct JobRunner {
     module: Module,
-    pool: Arc<Pool>,
+    pool: Opaque<Arc<Pool>>,
     /// The nodes that must store a job before it starts.
     copies: CopyCount,
 }
@@ -43,7 +44,7 @@ impl JobRunner {
     pub fn new(runtime: &Runtime, module: &Module) -> Arc<JobRunner> {
         // If the module needs copies, this starts to probe the peers before its first job.
         let copies = runtime.backend().bus().copies().wanted(module.grant().policy());
-        Arc::new(JobRunner { module: module.clone(), pool: Pool::new(runtime, module), copies })
+        Arc::new(JobRunner { module: module.clone(), pool: Opaque::new(Pool::new(runtime, module)), copies })
     }
 
     /// The module's queues by their names, as the scheduler takes them.

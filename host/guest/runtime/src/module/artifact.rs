@@ -8,6 +8,7 @@ use crate::error::{ImportReport, ImportStatus, LoadError};
 use crate::grant::ModuleGrant;
 use crate::instance::LegacySettings;
 use crate::legacy::Program;
+use crate::opaque::Opaque;
 use crate::session::DEFAULT_MEMORY;
 use numax_engine::{Gone, Source, read_module};
 use numax_os::files::with_real_parent;
@@ -388,7 +389,7 @@ impl Artifact {
             engine: engine.clone(),
             exports,
         };
-        Ok(Module { inner: Arc::new(inner) })
+        Ok(Module { inner: Opaque::new(inner) })
     }
 }
 

@@ -4,6 +4,7 @@ use super::engine_config::EngineConfig;
 use crate::error::StartError;
 use crate::grant::{AuditLog, FolderDisks};
 use crate::instance::Data;
+use crate::opaque::Opaque;
 use crate::wasi::ProtectedPaths;
 use numax_engine::{Preinit, Preinitialised, WasmConfig, WasmEngine};
 use numax_limits::{Capacity, Pools};
@@ -15,7 +16,7 @@ use wasmtime::component::Linker;
 /// Loads the modules of a node. Cheap to clone.
 #[derive(Clone)]
 pub struct Engine {
-    inner: Arc<Inner>,
+    inner: Opaque<Inner>,
 }
 
 struct Inner {
@@ -57,7 +58,7 @@ impl Engine {
             wasm,
             config,
         };
-        Ok(Engine { inner: Arc::new(inner) })
+        Ok(Engine { inner: Opaque::new(inner) })
     }
 
     /// One line for the start-up log: how instances get their memory here, and why.

@@ -15,6 +15,7 @@ mod wasi_03;
 
 use crate::error::LoadError;
 use crate::grant::ModuleGrant;
+use crate::opaque::Opaque;
 use crate::wasi::{Guarded, Paths, Stdin};
 use numax_limits::Guarantee;
 use numax_policy::Policy;
@@ -85,7 +86,7 @@ impl ModuleKind {
 /// A loaded module. Cheap to clone.
 #[derive(Clone)]
 pub struct Module {
-    inner: Arc<Inner>,
+    inner: Opaque<Inner>,
 }
 
 struct Inner {

@@ -15,6 +15,7 @@ use crate::error::RunError;
 use crate::grant::ModuleGrant;
 use crate::instance::Data;
 use crate::module::{Engine, Module};
+use crate::opaque::Opaque;
 use crate::outbound::{Tls, Uplink};
 use crate::session::{NodeState, Session};
 use crate::wasi::{DiskReserve, Stdio};
@@ -27,7 +28,7 @@ use tokio::sync::mpsc::Sender;
 /// Runs modules. Cheap to clone.
 #[derive(Clone)]
 pub struct Runtime {
-    inner: Arc<Inner>,
+    inner: Opaque<Inner>,
 }
 
 struct Inner {
@@ -54,7 +55,7 @@ impl Runtime {
             datastore: backend.disk(),
             stored: backend.stored(),
         };
-        Runtime { inner: Arc::new(Inner { engine, backend, node, uplink, disk_reserve }) }
+        Runtime { inner: Opaque::new(Inner { engine, backend, node, uplink, disk_reserve }) }
     }
 
     /// The engine.

@@ -9,6 +9,7 @@ use super::router::Router;
 use super::routes::Routes;
 use crate::error::StartError;
 use crate::module::Module;
+use crate::opaque::Opaque;
 use crate::runtime::Runtime;
 use numax_http::{Listener, Server};
 use std::net::SocketAddr;
@@ -20,7 +21,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 #[derive(Debug)]
 pub struct HttpServer {
     server: Server,
-    routes: Arc<Routes>,
+    routes: Opaque<Arc<Routes>>,
     /// Dropping it closes all live connections.
     live: DropGuard,
 }
@@ -93,7 +94,7 @@ impl HttpServer {
             }
         });
         let server = Server::start(listener, handlers.collect()).await.map_err(failed)?;
-        Ok(HttpServer { server, routes, live: stop.drop_guard() })
+        Ok(HttpServer { server, routes: Opaque::new(routes), live: stop.drop_guard() })
     }
 
     /// Adds a module, or replaces the one with the same name. Open requests of the old version continue.
