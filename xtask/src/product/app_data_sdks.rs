@@ -49,7 +49,8 @@ fn file(agent: &ureq::Agent, node: &Node) -> Result<()> {
 
 fn live_query(agent: &ureq::Agent, node: &Node) -> Result<()> {
     let follow = |query: &str| {
-        let request = agent.get(format!("http://{}/live/sql", node.http)).query("q", query).query("key", "id");
+        let request =
+            agent.get(format!("http://{}/live/sql", node.http)).query("q", query).query("key", "id");
         request.header("accept", "text/event-stream").call()
     };
     let refused = follow("DELETE FROM views")?;

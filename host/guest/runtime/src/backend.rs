@@ -181,7 +181,7 @@ pub trait Backend: Send + Sync + 'static {
 }
 
 /// Waits until the replica has a batch. It polls, with pauses up to `max_pause`: a notice would wake every waiting client at every commit.
-pub(crate) async fn arrival(replica: &Replica, batch: numax_crdt::Dot, max_pause: std::time::Duration) {
+pub(crate) async fn arrival(replica: &Replica, batch: Dot, max_pause: std::time::Duration) {
     // Readers see what was written here before other nodes are told of it.
     let is_own = replica.origin() == Some(batch.origin);
     let mut pause = std::time::Duration::from_millis(1);

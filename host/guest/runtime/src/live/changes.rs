@@ -7,9 +7,9 @@ use parking_lot::Mutex;
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use tokio::sync::{Notify, oneshot};
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::{RecvError, TryRecvError};
+use tokio::sync::{Notify, oneshot};
 
 /// A change of one value.
 pub(super) struct Notice<'a> {

@@ -182,7 +182,8 @@ async fn run(context: &Context, query: &FollowedQuery) -> Result<Run, SessionErr
             let tables = session.tables().await?;
             let answer = session.select(query.statement.clone(), query.max_rows()).await?;
             let result = QueryResult::new(context, &answer, query.key_column(&answer)?)?;
-            let basis = Basis { tables: Arc::downgrade(&tables), read: answer.tables, version: answer.version };
+            let basis =
+                Basis { tables: Arc::downgrade(&tables), read: answer.tables, version: answer.version };
             Ok(Run { result, tables, basis })
         })
         .await

@@ -73,7 +73,8 @@ impl QueryResult {
     }
 
     fn rows(&self) -> Option<Vec<Row<'_>>> {
-        let row = |span: &Span| Row { key: &self.whole[span.key.clone()], json: &self.whole[span.row.clone()] };
+        let row =
+            |span: &Span| Row { key: &self.whole[span.key.clone()], json: &self.whole[span.row.clone()] };
         Some(self.spans.as_ref()?.iter().map(row).collect())
     }
 }

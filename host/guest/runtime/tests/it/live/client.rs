@@ -80,7 +80,9 @@ impl Connection {
                     },
                     Connection::Events(lines) => {
                         let line = lines.next_line().await.unwrap().unwrap();
-                        let Some(data) = line.strip_prefix("data: ").filter(|data| *data != HEARTBEAT) else { continue };
+                        let Some(data) = line.strip_prefix("data: ").filter(|data| *data != HEARTBEAT) else {
+                            continue;
+                        };
                         let event: Value = serde_json::from_str(data).unwrap();
                         return match event["closed"].as_u64() {
                             Some(code) => Err((code as u16, event["reason"].to_string())),

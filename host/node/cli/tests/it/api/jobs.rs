@@ -141,7 +141,7 @@ fn an_operator_starts_a_job_that_survives_a_kill() {
     node.call("POST queues/shop/mail/jobs", "1").problem(404, "no module shop");
     node.call("POST queues/jobs/post/jobs", "1").problem(404, "no queue post");
     node.call("POST queues/jobs/mail/jobs?delay=5", "1").problem(400, "delay");
-    node.call("POST queues/jobs/mail/jobs", &format!("{:?}", "x".repeat(65_535))).problem(400, "65536");
+    node.call("POST queues/jobs/mail/jobs", format!("{:?}", "x".repeat(65_535))).problem(400, "65536");
     assert_eq!(counts(&node, "mail"), [0, 0, 0]);
 
     // A payload is stored as it was written.
