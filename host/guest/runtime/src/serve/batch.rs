@@ -24,6 +24,9 @@ use std::time::Duration;
 const NAME: &str = "numax-batch";
 static HEADER: HeaderName = HeaderName::from_static(NAME);
 
+/// After a name in the header, this makes a node that lacks the batch refuse the request.
+const REQUIRED: &[u8] = b";required";
+
 /// The end of the cookie.
 const ATTRIBUTES: &str = "; Path=/; HttpOnly; SameSite=Lax";
 
@@ -95,7 +98,12 @@ pub(super) fn named(headers: &HeaderMap, bus: &Bus) -> Option<Dot> {
             headers.get_all(COOKIE).iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
         cookies.find_map(|cookie| cookie.trim_ascii().strip_prefix(NAME.as_bytes())?.strip_prefix(b"="))
     })?;
-    bus.named_batch(str::from_utf8(name).ok()?)
+    bus.named_batch(str::from_utf8(name.strip_suffix(REQUIRED).unwrap_or(name)).ok()?)
+}
+
+/// Whether a request must not run without the batch that it names, because it continues that write.
+pub(super) fn is_required(headers: &HeaderMap) -> bool {
+    headers.get(&HEADER).is_some_and(|name| name.as_bytes().ends_with(REQUIRED))
 }
 
 /// Waits until this node has a batch. False if it does not come in time.

@@ -623,6 +623,10 @@ async fn a_request_that_names_a_batch_sees_it_or_is_told_that_it_has_not_come() 
         }
     }
     let future = format!("{}.1.{}", here.replica.node(), u64::MAX);
+    let required = |name: &str| format!("numax-batch: {name};required\r\n");
+    assert_eq!(ask(next.addr(), "GET", "/visit", &required(&future)).await.status(), 503);
+    let present = get(next.addr(), "/visits").await.text();
+    assert_eq!(ask(next.addr(), "GET", "/visits", &required("unreadable")).await.text(), present);
     for (name, taken) in [(future.as_str(), true), ("ä.x.-1", false), ("", false)] {
         let answer = ask(next.addr(), "GET", "/visits", &format!("cookie: numax-batch={name}\r\n")).await;
         let cookie = answer.head.header("set-cookie").unwrap_or_default();
