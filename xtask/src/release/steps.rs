@@ -20,7 +20,7 @@ pub type Outcome = Result<(Status, String)>;
 pub type Step = (&'static str, fn(&Context) -> Outcome);
 
 /// In the order in which they run. The quick ones come first.
-pub const STEPS: [Step; 25] = [
+pub const STEPS: [Step; 26] = [
     ("workflows", |_| passed(workflows::lint(), "actionlint, shellcheck, pins, permissions")),
     ("dependencies", |context| Ok((Status::Passed, dependencies::check_all(context.advisories.clone())?))),
     ("sbom", |_| passed(validate_sboms(), "five platforms, CycloneDX 1.5")),
@@ -56,6 +56,7 @@ pub const STEPS: [Step; 25] = [
     ("others", |context| context.xtask("test --others", Some(context.program()?))),
     // After `others`, which installs clang.
     ("full", |context| context.xtask("test --full", None)),
+    ("features", |context| context.xtask("test --feature-sets", None)),
     ("docs", |context| context.xtask("docs --run", Some(context.program()?))),
     ("fuzz", |context| context.xtask(&format!("fuzz --seconds {}", context.fuzz_seconds), None)),
     ("live", |context| {

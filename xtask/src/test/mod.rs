@@ -16,9 +16,12 @@ use std::time::{Duration, Instant};
 /// Options of `cargo xtask test`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Run the long tier instead: the tests in xtask/full-tier.txt, the simulator, and the other feature sets.
+    /// Run the long tier instead: the tests in xtask/full-tier.txt, and the simulator.
     #[arg(long, conflicts_with = "others")]
     full: bool,
+    /// Check instead that the program compiles with the features of a release, and with none.
+    #[arg(long, conflicts_with_all = ["full", "others", "changed"])]
+    feature_sets: bool,
     /// Check only what the changes since this Git revision can affect, without the whole-product tests.
     #[arg(long, value_name = "REVISION", num_args = 0..=1, default_missing_value = "HEAD")]
     #[arg(conflicts_with_all = ["full", "others"])]
@@ -45,15 +48,17 @@ pub fn run(options: &Options) -> Result<()> {
         return run_changed(revision, options.jobs);
     }
     let dashboard = setup::dashboard();
-    let mut tier = Tier::load(options.full)?;
     let mut steps = Steps::default();
-    if options.full {
-        // The other steps enable `experimental-crdts`, which releases lack.
+    if options.feature_sets {
+        // The tiers enable `experimental-crdts`, which releases lack.
         steps.run("clippy, release features", || clippy(&["--package=numax-cli"], dashboard));
         steps.run("check, no default features", || {
             shell::run(shell::cargo().args(["check", "--package=numax-cli", "--no-default-features"]))
         });
-    } else {
+        return steps.finish();
+    }
+    let mut tier = Tier::load(options.full)?;
+    if !options.full {
         steps.run("format", check_format);
         steps.run("clippy", || clippy(&["--workspace", "--all-targets"], dashboard));
         steps.run("lint", lint::run);
