@@ -10,7 +10,7 @@ import { dirname, join } from 'node:path';
 /** The conditions of server runtimes, from the most to the least preferred. */
 const RUNTIMES = ['edge-light', 'workerd', 'worker'];
 
-/** @typedef {string | null | Target[] | { [condition: string]: Target }} Target */
+/** @typedef {string | null | { [conditionOrIndex: string]: Target }} Target */
 /** @typedef {(options: object) => Promise<{ metafile: { outputs: Record<string, { imports: { path: string }[] }> } }>} Build */
 
 /**
