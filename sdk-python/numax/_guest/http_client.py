@@ -186,8 +186,13 @@ def adapt_urllib3(module: Any) -> None:
         return new_socket(connection) if _prefers_socket(origin) else _Socket(origin, connection, partial(to_error, connection))
 
     def connect_tls(connection: Any) -> None:
-        context: Any = connection.ssl_context or ssl.create_default_context()
-        context.load_verify_locations(connection.ca_certs, connection.ca_cert_dir, connection.ca_cert_data)
+        context: Any = connection.ssl_context or ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        locations = (connection.ca_certs, connection.ca_cert_dir, connection.ca_cert_data)
+        context.load_verify_locations(*locations)
+        context.verify_mode = module.resolve_cert_reqs(connection.cert_reqs)
+        context.check_hostname = context.verify_mode != ssl.CERT_NONE
+        if context.check_hostname and not connection.ssl_context and not any(locations):
+            context.load_default_certs()
         context.minimum_version = getattr(connection, "ssl_minimum_version", None) or context.minimum_version
         if connection.cert_file:
             context.load_cert_chain(connection.cert_file)

@@ -55,14 +55,21 @@ class _Body:
         self.close()
 
 
+def _context(verify: Any, trust_env: bool) -> ssl.SSLContext:
+    if isinstance(verify, ssl.SSLContext):
+        return verify
+    if verify and not isinstance(verify, bool):
+        return ssl.create_default_context(cafile=verify)
+    # The node verifies with its own CAs in both cases. Only the default context reads the module's environment.
+    return ssl.create_default_context() if verify and trust_env else ssl.SSLContext(ssl.PROTOCOL_TLS)
+
+
 def _init(transport: Any, verify: Any = True, cert: Any = None, *_: object, **options: Any) -> None:
     httpx = transport._httpx
     if options.get("proxy") or options.get("uds"):
         raise httpx.ProxyError("`network.outbound` does not support proxies or Unix sockets")
     transport._retries = options.get("retries", 0)
-    transport._context = verify if isinstance(verify, ssl.SSLContext) else ssl.create_default_context()
-    if not isinstance(verify, (bool, ssl.SSLContext)):
-        transport._context.load_verify_locations(verify)
+    transport._context = _context(verify, options.get("trust_env", True))
     if cert:
         transport._context.load_cert_chain(cert)
 

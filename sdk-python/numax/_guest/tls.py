@@ -9,7 +9,6 @@ import enum
 import os
 import socket
 import warnings
-from functools import cache
 from typing import Any, NoReturn
 
 OPENSSL_VERSION, OPENSSL_VERSION_INFO, OPENSSL_VERSION_NUMBER = "numax", (0, 0, 0, 0, 0), 0
@@ -47,21 +46,12 @@ def _no_tls(*_args: object, **_options: object) -> NoReturn:
 
 
 _PUBLIC_BUNDLES = {"/packages/botocore/cacert.pem", "/packages/certifi/cacert.pem", "/packages/stripe/data/ca-certificates.crt"}
+"""The packages' copies of the public CAs, which they bring for systems without them. Any other file may be meant to trust fewer."""
 
-_MANY_CAS = 50
-"""A list of all public CAs has over 100 certificates. A package that pins its server's CAs has a few."""
-
-
-@cache
-def _has_public_cas(file: str) -> bool:
-    """Whether this is a package's copy of the public CAs, which it brings for systems without them. The node has its own."""
-    path = os.path.normpath(file)
-    if path in _PUBLIC_BUNDLES:
-        return True
-    if not path.startswith("/packages/"):
-        return False
-    with open(path, "rb") as bundle:
-        return bundle.read().count(b"BEGIN CERTIFICATE") >= _MANY_CAS
+_OWN_CAS = (
+    "its own CA certificates. Remove that setting from the module, also SSL_CERT_FILE, SSL_CERT_DIR or REQUESTS_CA_BUNDLE. "
+    "To trust a private CA, set SSL_CERT_FILE in the environment of the numax process, not with --env"
+)
 
 
 class SSLSocket(socket.socket):
@@ -79,24 +69,31 @@ class MemoryBIO:
 class SSLContext:
     """Records the settings that the node cannot honour."""
 
-    check_hostname, verify_mode, verify_flags, options = True, CERT_REQUIRED, VERIFY_DEFAULT, 0
+    verify_flags, options = VERIFY_DEFAULT, 0
     minimum_version, maximum_version = TLSVersion.TLSv1_2, TLSVersion.MAXIMUM_SUPPORTED
     post_handshake_auth = None
     wrap_socket = wrap_bio = _no_tls
     _unsupported = ""
+    _has_public_cas = False
 
     def __init__(self, protocol: int = PROTOCOL_TLS) -> None:
         self.protocol = protocol
+        self.check_hostname = protocol == PROTOCOL_TLS_CLIENT
+        self.verify_mode = CERT_REQUIRED if self.check_hostname else CERT_NONE
 
     def load_verify_locations(self, cafile: Any = None, capath: Any = None, cadata: Any = None) -> None:
-        if capath or cadata or (cafile and not _has_public_cas(os.fsdecode(cafile))):
-            self._unsupported = "its own CA certificates; set SSL_CERT_FILE for the node instead"
+        if capath or cadata or (cafile and os.path.normpath(os.fsdecode(cafile)) not in _PUBLIC_BUNDLES):
+            self._unsupported = _OWN_CAS
+        elif cafile:
+            self._has_public_cas = True
 
     def load_cert_chain(self, certfile: Any, keyfile: Any = None, password: Any = None) -> None:
         self._unsupported = "a client certificate"
 
     def load_default_certs(self, purpose: Purpose = Purpose.SERVER_AUTH) -> None:
-        """The node has them."""
+        """The node has them, unless the module's environment names others."""
+        self.load_verify_locations(os.environ.get("SSL_CERT_FILE"), os.environ.get("SSL_CERT_DIR"))
+        self._has_public_cas = True
 
     set_default_verify_paths = load_default_certs
 
@@ -109,14 +106,26 @@ class SSLContext:
     def check_supported(self) -> None:
         """Raises if the node's connection would be less strict than this context. Only numax has this method."""
         unsupported = "a minimum of TLS 1.3" if self.minimum_version == TLSVersion.TLSv1_3 else self._unsupported
+        verifies = self.check_hostname or self.verify_mode != CERT_NONE
+        if verifies and not self._has_public_cas and not unsupported:
+            unsupported = "a context without CA certificates. Use ssl.create_default_context()"
         if unsupported:
             raise SSLError(f"the node makes HTTPS connections, so a module cannot use {unsupported}")
 
 
 def create_default_context(purpose: Purpose = Purpose.SERVER_AUTH, **locations: Any) -> SSLContext:
     context = SSLContext(PROTOCOL_TLS_CLIENT)
+    if any(locations.values()):
+        context.load_verify_locations(**locations)
+    else:
+        context.load_default_certs()
+    return context
+
+
+def _create_unverified_context(protocol: int = PROTOCOL_TLS, **locations: Any) -> SSLContext:
+    context = SSLContext(protocol)
     context.load_verify_locations(**locations)
     return context
 
 
-_create_default_https_context = _create_unverified_context = _create_stdlib_context = create_default_context
+_create_default_https_context, _create_stdlib_context = create_default_context, _create_unverified_context
