@@ -3,7 +3,7 @@
 import * as host from '#host';
 import { call, plain } from './errors.js';
 import { pages } from './families.js';
-import { bytes, string } from './values.js';
+import { bytes, string, u64 } from './values.js';
 import { exclusive, release } from './web/exclusive.js';
 
 /** @import { BlobInfo, Range } from './index.js' */
@@ -71,15 +71,18 @@ class SharedBlob {
     return response;
   }
 
-  stream() {
+  /** @param {{ offset?: number, length?: number }} [range] */
+  stream(range = {}) {
     const { key } = this;
+    let offset = Number(u64(range.offset ?? 0, 'the option `offset`'));
+    const length = range.length === undefined ? Infinity : Number(u64(range.length, 'the option `length`'));
     const info = this.info();
     if (!info) return undefined;
-    let offset = 0;
+    const end = Math.min(offset + length, info.size);
     const stream = new ReadableStream(
       {
         pull(controller) {
-          const piece = offset < info.size ? call(host.blobs.read, key, info.etag, BigInt(offset), PIECE) : [];
+          const piece = offset < end ? call(host.blobs.read, key, info.etag, BigInt(offset), Math.min(PIECE, end - offset)) : [];
           offset += piece.length;
           if (piece.length > 0) controller.enqueue(piece);
           else controller.close();

@@ -415,8 +415,11 @@ export interface SharedBlob {
    * The file is an attachment unless `inline` is true. The response has no body in the module; keep its status and its headers.
    */
   response(request?: Request, options?: { inline?: boolean; filename?: string; headers?: HeadersInit }): Response;
-  /** Reads the file piece by piece; undefined if there is none. The stream fails with `unavailable` if the file is replaced or removed. */
-  stream(): ReadableStream<Uint8Array> | undefined;
+  /**
+   * Reads the file, or up to `length` bytes from `offset`, piece by piece; undefined if there is none. The stream fails with `unavailable`
+   * if the file is replaced or removed.
+   */
+  stream(range?: { offset?: number; length?: number }): ReadableStream<Uint8Array> | undefined;
   /** Describes the file; undefined if there is none. */
   info(): BlobInfo | undefined;
   /** Removes the file; nothing happens if there is none. */
@@ -604,7 +607,7 @@ export const passwords: {
 
 /**
  * Sends a request to an origin under `network.outbound` in the policy, which ends the turn, and gives the whole answer. Redirects are
- * followed only with the option `redirect: 'follow'`. Each hop may take `timeout` milliseconds, by default 30,000 unless the option
- * `signal` is given. Errors are `denied`, `invalid` and `unavailable`, or the reason of `signal`. To stream a body, use the global `fetch`.
+ * followed only with the option `redirect: 'follow'`. Each hop may take `timeout` milliseconds, by default 30,000 unless the options
+ * or the Request have a `signal`. Errors are `denied`, `invalid` and `unavailable`, or the reason of `signal`. To stream a body, use the global `fetch`.
  */
 export function fetch(url: string | URL | Request, init?: RequestInit & { timeout?: number }): Promise<Response>;

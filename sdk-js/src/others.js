@@ -1,7 +1,7 @@
 // What is no value.
 
 import * as host from '#host';
-import { send } from '#send';
+import { hasOwnSignal, send } from '#send';
 import { NumaxError, call } from './errors.js';
 import { FOLLOW, bytes, named, peer, string, u64 } from './values.js';
 
@@ -79,11 +79,10 @@ export const passwords = {
 };
 
 export async function fetch(url, init) {
-  // Every Request has a signal, so only an option replaces the default timeout.
-  const hasSignal = init?.signal && !(init instanceof Request);
+  const request = new Request(url, init);
+  const hasSignal = (init?.signal && !(init instanceof Request)) || hasOwnSignal(request);
   const timeout = init?.timeout ?? (hasSignal ? undefined : 30_000);
   if (timeout !== undefined && !(timeout > 0 && timeout <= 2 ** 31)) throw new NumaxError('invalid', `a timeout of ${timeout} ms`);
-  const request = new Request(url, init);
   // Every Request says 'follow' by default, so only an option asks for that.
   const asked = request.redirect !== 'follow' || (!(init instanceof Request) && init?.redirect === 'follow');
   return call(send, asked ? request : new Request(request, { redirect: 'manual' }), timeout && Math.ceil(timeout));

@@ -12,6 +12,8 @@ import { REDIRECTS, Response, allowsBody } from './web/response.js';
 import { STATUS_TEXT } from './web/status-text.js';
 import { streamFrom } from './web/streams.js';
 
+export { hasOwnSignal } from './web/request.js';
+
 /** @import { Hop, Options } from './exchange.js' */
 /** @import { Request } from './web/request.js' */
 

@@ -83,3 +83,15 @@ test('a stream fails when its file is replaced', async () => {
   await blob('a').put('new');
   await assert.rejects(reader.read(), { code: 'unavailable' });
 });
+
+test('a stream reads a range of bytes', async () => {
+  files();
+  await blob('a').put(`${'x'.repeat(300_000)}0123456789`);
+  const read = (range) => new Response(blob('a').stream(range)).text();
+  assert.equal((await read({ offset: 300_002, length: 3 })).slice(0, 20), '234');
+  assert.equal(await read({ offset: 300_008, length: 99 }), '89');
+  assert.equal(await read({ offset: 400_000 }), '');
+  assert.equal(await read({ length: 0 }), '');
+  assert.equal((await read({ offset: 1, length: 300_000 })).length, 300_000);
+  assert.throws(() => blob('a').stream({ offset: -1 }), /`offset`/);
+});

@@ -3,6 +3,9 @@
 import { currentCall } from '../parity.js';
 import { beforeFetch } from './waits.js';
 
+/** Node.js does not show whether a Request was given its signal, so the default timeout stays. */
+export const hasOwnSignal = () => false;
+
 /** @type {(request: Request, timeout?: number) => Promise<Response>} */
 export async function send(request, timeout) {
   const whole = async () => {

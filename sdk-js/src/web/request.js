@@ -8,7 +8,8 @@ import { Headers, TOKEN } from './headers.js';
  * @typedef {object} RequestFields
  * @property {string} url
  * @property {string} method
- * @property {AbortSignal | null} [signal]
+ * @property {AbortSignal | null} [signal] the one that was given
+ * @property {AbortSignal} [idleSignal] what a request without a signal shows; it never fires
  * @property {Record<string, unknown>} [options] those of `OPTIONS` that were given
  */
 /** @typedef {import('./body.js').BodyState & RequestFields} RequestState */
@@ -63,7 +64,8 @@ export class Request extends Body {
     const url = base?.url ?? checkedUrl(`${input}`);
     const method = init.method === undefined ? (base?.method ?? 'GET') : checkedMethod(`${init.method}`);
     const headers = new Headers(init.headers ?? original?.headers);
-    const { body = null, signal = base?.signal } = init;
+    const { body = null } = init;
+    const { signal = base?.signal } = init instanceof Request ? { signal: init[STATE].signal ?? null } : init;
     if (signal && typeof signal.addEventListener !== 'function') throw new TypeError('signal must be an AbortSignal');
 
     const options = { ...base?.options };
@@ -90,7 +92,7 @@ export class Request extends Body {
   }
 
   get signal() {
-    return (this[STATE].signal ??= new AbortController().signal);
+    return this[STATE].signal ?? (this[STATE].idleSignal ??= new AbortController().signal);
   }
 
   /** @returns {Request} */
@@ -98,6 +100,9 @@ export class Request extends Body {
     return fromState(Request, { ...this[STATE], headers: new Headers(this.headers), content: this[STATE].content?.clone() ?? null });
   }
 }
+
+/** Whether the request was given a signal. @param {Request} request */
+export const hasOwnSignal = (request) => Boolean(request[STATE].signal);
 
 for (const [name, fallback] of Object.entries(OPTIONS)) {
   Object.defineProperty(Request.prototype, name, {
