@@ -9,7 +9,7 @@ import { between } from './position.js';
 /** @param {string} selector @param {ParentNode} parent */
 const $ = (selector, parent = document) => /** @type {HTMLInputElement} */ (parent.querySelector(selector));
 
-/** A title that is being typed. A page cannot start a request reliably while it unloads, so the next page sends this. */
+/** A title that was being typed when its page closed. A page cannot start a request reliably while it unloads, so the next page sends this. */
 const DRAFT = 'todo-draft';
 
 const client = await connect({ name: 'todos' });
@@ -57,10 +57,7 @@ function createItem(id) {
   const item = document.importNode($('li', document.querySelector('template')?.content), true);
   const title = $('.title', item);
   item.id = `todo-${id}`;
-  title.oninput = () => {
-    item.classList.add('editing');
-    localStorage.setItem(DRAFT, JSON.stringify({ id, title: title.value.trim() }));
-  };
+  title.oninput = () => item.classList.add('editing');
   title.onblur = async () => {
     if (!item.classList.contains('editing')) return;
     if (title.value.trim() && !(await update(id, { title: title.value.trim() }))) return;
@@ -74,7 +71,6 @@ function createItem(id) {
   };
   function endEditing() {
     item.classList.remove('editing');
-    if (!$('.editing')) localStorage.removeItem(DRAFT);
     render();
   }
   $('.done', item).onchange = () => update(id, { done: $('.done', item).checked });
@@ -137,6 +133,14 @@ todos.subscribe(({ state }) => {
 todos.listen(renderStatus);
 client.outbox.subscribe(renderOutbox);
 $('form button').disabled = false;
+
+// All tabs share the storage, so the draft goes there only when nobody types it any more.
+addEventListener('pagehide', () => {
+  const item = $('.editing');
+  if (item) localStorage.setItem(DRAFT, JSON.stringify({ id: item.id.slice('todo-'.length), title: $('.title', item).value.trim() }));
+});
+// The browser has kept the page for its Back button, and the user can go on typing.
+addEventListener('pageshow', ({ persisted }) => persisted && $('.editing') && localStorage.removeItem(DRAFT));
 
 const draft = JSON.parse(localStorage.getItem(DRAFT) ?? '{}');
 if (!draft.title || (await update(draft.id, { title: draft.title }))) localStorage.removeItem(DRAFT);

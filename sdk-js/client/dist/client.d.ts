@@ -1,4 +1,4 @@
-// @numax/client, Apache-2.0. Generated from sdk-js/client/src (504be965e53bbe34). Do not edit.
+// @numax/client, Apache-2.0. Generated from sdk-js/client/src (5009a057c86171fb). Do not edit.
 /** Opens the app's store in this browser, and starts to send the requests that wait there. It needs no network. */
 export declare function connect(options: Options): Promise<Client>;
 /** Sends a request once, without a client, for example to sign in. A failure of the network gives the status 0. */
@@ -69,7 +69,7 @@ export interface Snapshot<R = Row> {
     };
     /** False until rows have come from a node or from the browser's store. */
     loaded: boolean;
-    /** The feed is live, but its node lacks earlier writes of this client. Their optimistic rows are shown. */
+    /** The feed is live, but confirmed writes of this client are overdue on its node. Their optimistic rows are shown for up to 10 minutes. */
     lagging: boolean;
     /** The result of the first query. */
     rows: R[];

@@ -63,7 +63,7 @@ export interface Snapshot<R = Row> {
   error?: { status: number; reason: string };
   /** False until rows have come from a node or from the browser's store. */
   loaded: boolean;
-  /** The feed is live, but its node lacks earlier writes of this client. Their optimistic rows are shown. */
+  /** The feed is live, but confirmed writes of this client are overdue on its node. Their optimistic rows are shown for up to 10 minutes. */
   lagging: boolean;
   /** The result of the first query. */
   rows: R[];

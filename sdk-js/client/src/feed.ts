@@ -7,7 +7,7 @@ import { findRefusal } from './http.ts';
 import { type Mirror, emptyMirror } from './mirror.ts';
 import { Listeners, Observable } from './observable.ts';
 import { isIncluded, view } from './view.ts';
-import type { Write, Writes } from './writes.ts';
+import { type Write, type Writes, isLost } from './writes.ts';
 
 /** React ends and repeats subscriptions at once. The connection outlasts that. */
 const LINGER_MS = 1000;
@@ -154,6 +154,8 @@ export class LiveFeed implements Feed {
       overdue: this.#shown?.overdue.filter((batch) => !this.#shown?.included.has(batch)) ?? [],
       stalls: this.#stalls,
       data: () => this.#show(connection.mirror),
+      lagged: () => this.#snapshot.changed(),
+      lacked: (batches, since) => void this.#context.writes.countMissing(batches, since),
       message: (message) => this.#messages.emit(message),
       closed: (code, reason) => void this.#closed(connection, code, reason),
     });
@@ -161,7 +163,7 @@ export class LiveFeed implements Feed {
   }
 
   #batches(): string[] {
-    return this.#context.writes.inState('confirmed').flatMap((write) => write.batch ?? []);
+    return this.#context.writes.inState('confirmed').flatMap((write) => (write.batch && !isLost(write) ? write.batch : []));
   }
 
   #visibleWrites(): Write[] {

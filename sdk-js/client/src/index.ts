@@ -8,7 +8,9 @@ export { randomId } from './id.ts';
 /** Opens the app's store in this browser, and starts to send the requests that wait there. It needs no network. */
 export async function connect(options: Options): Promise<Client> {
   if (typeof options?.name !== 'string' || !options.name) throw new TypeError("connect needs a name, as in connect({ name: 'todos' }).");
-  if ('user' in options && typeof options.user !== 'string') throw new TypeError('The user of connect must be a string. Leave it out if the app has no users.');
+  if ('user' in options && typeof options.user !== 'string') {
+    throw new TypeError('The user of connect must be a string. Connect only after the user has signed in, or leave it out if the app has no accounts.');
+  }
   const client = new BrowserClient(options);
   try {
     await client.open();

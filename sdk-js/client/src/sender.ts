@@ -1,7 +1,7 @@
 // Sends the waiting requests in order. Every tab has a sender, and a Web Lock lets one of them make an attempt at a time.
 
 import { backoff } from './backoff.ts';
-import { type Attempt, type Outgoing, UNREACHABLE, isReachable, noReply } from './http.ts';
+import { type Attempt, type Outgoing, UNREACHABLE, isCrossOrigin, isReachable, noReply, required } from './http.ts';
 import type { Write, Writes } from './writes.ts';
 
 /** A wrong `Retry-After` or a corrected clock must not stop the outbox for days. */
@@ -32,12 +32,18 @@ export function confirmed(write: Pick<Write, 'id' | 'changes'>, { reply, batch }
   return { id: write.id, method: '', url: '', attempts: 0, state: 'confirmed', confirmedAt: Date.now(), reply: status, changes, batch };
 }
 
+/** A node's own refusal has no CORS headers, so a page of another origin sees it as a failure of the network. */
+async function mayHideRefusal({ url }: Write, { reply }: Attempt): Promise<boolean> {
+  return reply.status === 0 && isCrossOrigin(url) && isReachable(url);
+}
+
 export class Sender {
   #context: SenderContext;
   #running = false;
   #wokenAgain = false;
   #resumed = false;
   #failures = 0;
+  #failedAt?: number;
   #timer?: ReturnType<typeof setTimeout>;
 
   constructor(context: SenderContext) {
@@ -111,17 +117,20 @@ export class Sender {
     }
     const batch = await writes.lastBatch();
     if (!isActive()) return undefined;
-    const result = await attempt(write, write.id, batch);
-    // These statuses say that the attempt had no effect.
-    if ([401, 429].includes(result.reply.status)) write = { ...write, sentAt };
+    const since = this.#failedAt ?? Date.now();
+    const result = await attempt(write, write.id, required(batch));
+    if (batch && (result.lacks === 'batch' || (await mayHideRefusal(write, result)))) await writes.countMissing([batch], since);
+    // These responses say that the attempt had no effect.
+    if (result.lacks === 'batch' || [401, 429].includes(result.reply.status)) write = { ...write, sentAt };
     return this.#record(write, result, sentAt !== undefined);
   }
 
   async #record(write: Write, result: Attempt, isRepeat: boolean): Promise<number> {
     const { reply } = result;
     const isRefused = reply.status >= 400 && reply.status < 500 && ![401, 407, 408, 425, 429].includes(reply.status);
-    if (!reply.ok && !isRefused) return this.#retry(write, result);
+    if (result.lacks || (!reply.ok && !isRefused)) return this.#retry(write, result);
     this.#failures = 0;
+    this.#failedAt = undefined;
     const finished: Write = reply.ok
       ? { ...confirmed(write, result), order: write.order, shownUntil: isRepeat ? Date.now() + REPEAT_SHOWN_MS : undefined }
       : { ...write, state: 'rejected', attempts: write.attempts + 1, reply };
@@ -130,6 +139,7 @@ export class Sender {
   }
 
   async #retry(write: Write, { reply, retryAt }: Attempt): Promise<number> {
+    this.#failedAt = Date.now();
     retryAt &&= Math.min(retryAt, Date.now() + MAX_RETRY_AFTER_MS);
     await this.#context.writes.update({ ...write, attempts: write.attempts + 1, reply, retryAt });
     return backoff(++this.#failures);

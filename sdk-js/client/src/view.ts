@@ -2,7 +2,8 @@
 
 import type { Change, Key, Row, Snapshot, Value } from './api.ts';
 import { type Mirror, keyText, valueId } from './mirror.ts';
-import type { Write } from './writes.ts';
+import { OrderedRows } from './ordered-rows.ts';
+import { type Write, isLost } from './writes.ts';
 
 interface Edit {
   change: Change;
@@ -23,7 +24,7 @@ export const isIncluded = (mirror: Mirror, write: Write): boolean =>
 
 export function view(feed: string, mirror: Mirror, writes: Write[]): View {
   const edits = writes
-    .filter((write) => write.state !== 'rejected')
+    .filter((write) => write.state !== 'rejected' && !isLost(write))
     .flatMap((write) => write.changes.map((change) => ({ change, write, isIncluded: isIncluded(mirror, write) })))
     .filter(({ change }) => change.feed === feed);
   const waiting = new Set<object>();
@@ -57,43 +58,35 @@ function compareValues(a: Value, b: Value): number {
 }
 
 function overlay(base: Row[], edits: Edit[], identity: Identity, waiting: Set<object>): Row[] {
-  const start = edits.findIndex((edit) => !edit.isIncluded);
-  if (start < 0) return base;
-  let rows = new Map<string, Row>();
-  for (const row of base) {
+  if (edits.every((edit) => edit.isIncluded)) return base;
+  const rows = new OrderedRows();
+  for (const [index, row] of base.entries()) {
     const id = identity.ofRow(row);
     // A query without a key may repeat a value, and must lose no row.
-    rows.set(rows.has(id) ? `${id}#${rows.size}` : id, row);
+    rows.set(rows.get(id) ? `${id}#${index}` : id, row);
   }
-  const touched = new Set<string>();
-  for (const { change, write, isIncluded } of edits.slice(start)) {
-    const id = change.row ? identity.ofRow(change.row) : identity.ofKey(change.removed as Key, change);
-    // A node can have a later write without an earlier one. The later change is then repeated, so that it still wins.
-    if (isIncluded && !touched.has(id)) continue;
-    touched.add(id);
+  const ids = edits.map(({ change }) => (change.row ? identity.ofRow(change.row) : identity.ofKey(change.removed as Key, change)));
+  const lastIncluded = new Map<string, number>();
+  for (const [index, edit] of edits.entries()) if (edit.isIncluded) lastIncluded.set(ids[index], index);
+
+  for (const [index, { change, write }] of edits.entries()) {
+    const id = ids[index];
+    // A node can have a later write without an earlier one. Its row is then newer than both changes.
+    if (index <= (lastIncluded.get(id) ?? -1)) continue;
     if (change.action === 'remove') {
       rows.delete(id);
-    } else if (change.action === 'put' || rows.has(id)) {
+    } else if (change.action === 'put' || rows.get(id)) {
       const row = { ...rows.get(id), ...change.row };
       if (write.state === 'waiting') waiting.add(row);
       rows.set(id, row);
-      rows = place(rows, id, change, identity);
+      place(rows, id, change, identity);
     }
   }
-  return [...rows.values()];
+  return rows.toArray();
 }
 
-function place(rows: Map<string, Row>, id: string, change: Change, identity: Identity): Map<string, Row> {
-  const neighbour = change.before ?? change.behind;
-  if (neighbour === undefined && !change.first) return rows;
-  const entries = [...rows].filter(([other]) => other !== id);
-  let index = 0;
-  if (neighbour !== undefined) {
-    const wanted = identity.ofKey(neighbour, change);
-    index = entries.findIndex(([other]) => other === wanted);
-    if (index < 0) return rows;
-    if (change.before === undefined) index += 1;
-  }
-  entries.splice(index, 0, [id, rows.get(id) as Row]);
-  return new Map(entries);
+function place(rows: OrderedRows, id: string, change: Change, identity: Identity): void {
+  if (change.before !== undefined) rows.moveBefore(id, identity.ofKey(change.before, change));
+  else if (change.behind !== undefined) rows.moveBehind(id, identity.ofKey(change.behind, change));
+  else if (change.first) rows.moveFirst(id);
 }

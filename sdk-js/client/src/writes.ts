@@ -11,8 +11,12 @@ import { Listeners } from './observable.ts';
 const DAY_MS = 86_400_000;
 /** Every new connection asks for each of these writes, so the number is a trade between its cost and the lag that is hidden. */
 const MAX_CONFIRMED = 500;
-/** A write that no feed ever includes, because its node was lost, is shown for this long. */
+/** A write whose feed is never live again stays for this long. */
 const MAX_UNSEEN_MS = 7 * DAY_MS;
+/** A batch that nodes have lacked for this long counts as lost, as after the restore of a snapshot. */
+const LOST_AFTER_MS = 600_000;
+/** A hidden tab runs its timers once a minute. In a longer gap the device was asleep. */
+const MAX_GAP_MS = 60_000;
 /** How long a page waits for the notice with a response's body, before it gets only the stored status. */
 const NOTICE_MS = 1000;
 const DISCARDED = 'The request was discarded.';
@@ -29,7 +33,17 @@ export interface Write extends QueuedRequest, Outgoing {
   batch?: string;
   /** The changes are shown until this time, even if a feed includes the batch. */
   shownUntil?: number;
+  /** For how long nodes have been seen to lack the batch, and when that was last counted. */
+  missedMs?: number;
+  missedAt?: number;
+  /** Marks a write that has bypassed the outbox. `after` is a batch that its node is known to have had. */
+  direct?: { after?: string };
 }
+
+/** A lost write is not shown, awaited or required any more. */
+export const isLost = (write: Write): boolean => (write.missedMs ?? 0) >= LOST_AFTER_MS;
+
+const isOutboxBatch = (write: Write): boolean => Boolean(write.batch) && !write.direct;
 
 /** Tells other tabs that a write has changed. The body of a 2xx response is passed on, and never stored. */
 export interface Notice {
@@ -114,11 +128,50 @@ export class Writes {
     return write?.state === 'waiting' ? write : this.next();
   }
 
-  /** The batch of the latest confirmed write. */
+  /** The latest batch that implies all confirmed writes of the outbox. */
   async lastBatch(): Promise<string | undefined> {
-    const cursor = await this.database.run('writes', 'readonly', (store) => store.index('state').openCursor('confirmed', 'prev'));
-    const known = this.inState('confirmed').pop();
-    return (known && known.order > (cursor?.value.order ?? 0) ? known : cursor?.value)?.batch;
+    const known = new Map(this.inState('confirmed').map((write) => [write.order, write]));
+    await this.database.run('writes', 'readonly', (store) => {
+      const request = store.index('state').openCursor('confirmed', 'prev');
+      request.onsuccess = () => {
+        const cursor = request.result;
+        if (!cursor) return;
+        if (!known.has(cursor.value.order)) known.set(cursor.value.order, cursor.value);
+        if (!isOutboxBatch(cursor.value)) cursor.continue();
+      };
+      return request;
+    });
+    const writes = [...known.values()].sort((a, b) => a.order - b.order);
+    const batchOf = (write?: Write) => (write && !isLost(write) ? write.batch : undefined);
+    let batch = batchOf(writes.filter(isOutboxBatch).pop());
+    for (const write of writes) {
+      if (write.direct && write.direct.after === batch) batch = batchOf(write);
+    }
+    return batch;
+  }
+
+  /** Counts the time from `since` until now, in which a node has lacked these batches. */
+  async countMissing(batches: string[], since: number): Promise<void> {
+    const now = Date.now();
+    const wanted = new Set<string | undefined>(batches);
+    const missing = this.inState('confirmed').filter((write) => wanted.has(write.batch));
+    if (!missing.length) return;
+    for (const write of missing) {
+      // Several feeds and the sender can report the same time.
+      const start = Math.max(since, now - MAX_GAP_MS, Math.min(write.missedAt ?? 0, now));
+      write.missedMs = (write.missedMs ?? 0) + Math.max(now - start, 0);
+      write.missedAt = now;
+    }
+    const save = (store: IDBObjectStore, write: Write) => {
+      const request = store.get(write.order);
+      request.onsuccess = () => request.result && (request.result.missedMs ?? 0) < (write.missedMs ?? 0) && store.put(write);
+      return request;
+    };
+    // Without room in the store, only this tab keeps the count.
+    await this.database.run('writes', 'readwrite', (store) => missing.map((write) => save(store, write))[0]).catch(() => {});
+    const lost = missing.filter(isLost);
+    for (const { order, id } of lost) this.#announce({ order, id });
+    if (lost.length) this.changed.emit();
   }
 
   /** Replaces a waiting write. Returns false if it has been discarded or finished meanwhile. */
@@ -157,7 +210,7 @@ export class Writes {
     const confirmed = this.inState('confirmed').reverse();
     const old = confirmed.filter((write, index) => {
       const age = Date.now() - (write.confirmedAt ?? 0);
-      return age > MAX_UNSEEN_MS || ((index >= MAX_CONFIRMED || age > DAY_MS) && isSeen(write));
+      return age > MAX_UNSEEN_MS || ((index >= MAX_CONFIRMED || age > DAY_MS) && (isLost(write) || isSeen(write)));
     });
     await this.#delete(old);
   }

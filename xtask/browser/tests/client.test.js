@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { Balancer } from './balancer.js';
 import { keepKilling, launchBrowser, load, openProfile, sql, startCluster } from './client-setup.js';
-import { withLogs } from './nodes.js';
+import { Process, freePort, withLogs } from './nodes.js';
 import { allShow, eventually } from './wait.js';
 
 let cluster;
@@ -43,6 +43,30 @@ function stores(balancer, query, user, expected) {
   return eventually(async () => assert.deepEqual((await sql(balancer.url, [query, user])).flat(), expected));
 }
 const storesNotes = (balancer, user, ids) => stores(balancer, 'SELECT id FROM notes WHERE owner = ? ORDER BY id', user, ids);
+
+/** Lets requests run on a node that lacks the previous write, as they do once the client has given that write up. */
+function dropRequirement(balancer) {
+  balancer.intercept = ({ headers }) => void delete headers['numax-batch'];
+}
+
+/** Moves the feed to one node, and then sends requests to another. */
+async function split({ balancer, tab, user }, feed, requests) {
+  balancer.route([feed]);
+  await load(tab, user);
+  await shows(tab, STATE, 'live');
+  balancer.route([requests]);
+}
+
+/** Moves the page's clock on in steps, until the expression is true. Returns the minutes that have passed. */
+async function minutesUntil({ context, tab }, expression) {
+  let minutes = 0;
+  await eventually(async () => {
+    await context.clock.fastForward(30_000);
+    minutes += 0.5;
+    assert.ok(await tab.evaluate(expression));
+  });
+  return minutes;
+}
 
 async function assertNoRowVanished(tab) {
   const seen = await tab.evaluate('seen');
@@ -113,6 +137,7 @@ scenario('a confirmed row stays on a node that is cut off, and the feed becomes 
     s.balancer.route([b]);
     s.balancer.dropFeeds();
     await shows(s.tab, view, ['live', true, ['a'], 0]);
+    dropRequirement(s.balancer);
     await confirm(s.tab, "add('b')");
     await shows(s.tab, view, ['live', true, ['a', 'b'], 1]);
     await assertNoRowVanished(s.tab);
@@ -131,6 +156,103 @@ scenario('a confirmed row stays on a node that is cut off, and the feed becomes 
   assert.ok(await s.tab.evaluate("!seen.flat().includes('a')"));
 });
 
+scenario('a request waits for a node that has the previous write, also after a direct request', { user: 'chain', kills: false }, async (s) => {
+  const [a, b] = cluster.urls;
+  await cluster.partitioned(async () => {
+    await split(s, a, a);
+    await confirm(s.tab, "add('a')");
+    s.balancer.route([b]);
+    assert.equal((await s.tab.evaluate("client.request('PUT', '/notes', { id: 'direct', text: 'x' })")).status, 200);
+    await s.tab.evaluate(`client.send('POST', '/sql', [["DELETE FROM notes WHERE owner = 'chain' AND id = 'a'"]])`);
+    await shows(s.tab, 'client.outbox.get().waiting[0]?.reply?.status', 503);
+    s.balancer.route([a]);
+    await shows(s.tab, WAITING, 0);
+  });
+  for (const url of [a, b]) await storesNotes({ url }, s.user, ['direct']);
+});
+
+scenario('the outbox gives up a lost write once, and does not count time offline', { user: 'lost', kills: false }, async (s) => {
+  const [a, b] = cluster.urls;
+  const STATUS = 'client.outbox.get().waiting[0]?.reply?.status';
+  await s.context.clock.install();
+  await s.context.routeWebSocket(/notes/, () => {});
+  await load(s.tab, s.user);
+  await cluster.partitioned(async () => {
+    s.balancer.route([a]);
+    await confirm(s.tab, "add('a')");
+    s.balancer.route([b]);
+    await s.tab.evaluate("Promise.all([add('refused', ''), add('b')])");
+    await shows(s.tab, STATUS, 503);
+    s.balancer.down();
+    await shows(s.tab, STATUS, 0);
+    await s.context.clock.fastForward(3_600_000);
+    s.balancer.up();
+    s.balancer.writes = [];
+    // Only the date jumps, because running the timers would make the attempts time out.
+    await eventually(async () => {
+      if (await s.tab.evaluate(STATUS)) {
+        await s.context.clock.setSystemTime((await s.tab.evaluate('Date.now()')) + 60_000);
+        await s.tab.evaluate('client.resume()');
+      }
+      assert.equal(await s.tab.evaluate(WAITING), 0);
+    });
+    assert.ok(s.balancer.writes.length >= 9);
+    assert.equal(s.balancer.writes.filter(({ key }) => key !== s.balancer.writes[0].key).length, 1);
+    await shows(s.tab, REJECTED, [422]);
+  });
+});
+
+scenario('an overdue write sets lagging, hides no newer row, and is dropped in the end', { user: 'overdue', kills: false }, async (s) => {
+  const [a, b] = cluster.urls;
+  const view = '[notes.get().lagging, notes.get().rows.map((row) => row.text)]';
+  await s.context.clock.install();
+  await cluster.partitioned(async () => {
+    await split(s, b, a);
+    await confirm(s.tab, "add('only', 'unseen')");
+    await confirm(s.tab, "add('row', '5')");
+    await s.context.clock.fastForward(5000);
+    await shows(s.tab, view, [true, ['unseen', '5']]);
+    s.balancer.route([b]);
+    dropRequirement(s.balancer);
+    await confirm(s.tab, "add('row', '7')");
+    await sql(b, ["UPDATE notes SET text = '9' WHERE owner = 'overdue'"]);
+    await shows(s.tab, view, [true, ['9', 'unseen']]);
+
+    assert.ok((await minutesUntil(s, `${IDS}.length === 1`)) >= 8);
+    await load(s.tab, s.user);
+    await shows(s.tab, STATE, 'live');
+    assert.deepEqual(await s.tab.evaluate(view), [false, ['9']]);
+  });
+});
+
+scenario("a node without the module rejects nothing, but a module's 404 does", { user: 'undeployed', kills: false }, async (s) => {
+  const http = `127.0.0.1:${await freePort()}`;
+  // A node that has never had a module listens only if it serves documents.
+  const flags = ['--http', http, '--http-yjs', '/doc/*', '--transport', 'tcp', '--listen', '127.0.0.1:0'];
+  const empty = await new Process(['serve', '--data', 'empty', ...flags]).start();
+  s.balancer.route([`http://${http}`]);
+  await s.tab.evaluate("add('a')");
+  await shows(s.tab, `[client.outbox.get().waiting[0]?.reply?.status, ${REJECTED}]`, [404, []]);
+  s.balancer.route(cluster.urls);
+  await storesNotes(s.balancer, s.user, ['a']);
+  await empty.kill();
+
+  // A module that may not write responds without `numax-batch`.
+  s.balancer.intercept = ({ url }, response) => url.startsWith('/missing') && response.writeHead(404).end('not found');
+  await confirm(s.tab, "client.send('POST', '/missing', {})");
+  await shows(s.tab, REJECTED, [404]);
+});
+
+scenario('optimistic rows go to their places', { user: 'places', kills: false }, async (s) => {
+  s.balancer.down();
+  await s.tab.evaluate(`client.send('POST', '/log', {}, [
+    notes.put({ id: 'a' }), notes.put({ id: 'b' }, { first: true }), notes.put({ id: 'c' }, { before: 'a' }),
+    notes.put({ id: 'd' }, { before: 'none' }), notes.update({ id: 'b' }, { behind: 'a' }), notes.update({ id: 'a' }, { before: 'a' }),
+    notes.put({ id: 'e' }, { first: true }), notes.remove('c'),
+  ])`);
+  await shows(s.tab, IDS, ['e', 'a', 'b', 'd']);
+});
+
 scenario('a node may lack more writes than a connection can ask for at once', { user: 'many', kills: false }, async (s) => {
   const [a, b] = cluster.urls;
   const view = `[${STATE}, notes.get().lagging, ${IDS}.length, ${COUNT}]`;
@@ -142,6 +264,7 @@ scenario('a node may lack more writes than a connection can ask for at once', { 
     s.balancer.route([a]);
     s.balancer.dropFeeds();
     await shows(s.tab, view, ['live', true, 120, 0]);
+    dropRequirement(s.balancer);
     await confirm(s.tab, "client.send('POST', '/sql', [[\"INSERT INTO notes VALUES ('many', 'x', 'x', 0)\"]], [notes.put({ id: 'guess' })])");
     await shows(s.tab, `[${IDS}.includes('x'), ${IDS}.includes('guess')]`, [true, false]);
   });
@@ -356,6 +479,8 @@ scenario('followed values, messages, responses and mistakes reach the page', { u
 scenario("the guide's till counts each sale once without a majority", { user: 'till', kills: false }, async (s) => {
   const status = (tab) => tab.textContent('#status');
   const items = (tab) => tab.locator('li').allTextContents();
+  await s.tab.goto('/');
+  await allShow([s.tab], status, 'Sign in first.');
   await s.tab.evaluate("localStorage.setItem('user', 'till')");
   await s.tab.goto('/');
   await allShow([s.tab], status, 'live, total 0');
@@ -369,4 +494,8 @@ scenario("the guide's till counts each sale once without a majority", { user: 't
   });
   for (const url of cluster.urls) await stores({ url }, 'SELECT sum(cents) FROM sales WHERE seller = ?', s.user, [700]);
   await allShow([s.tab], status, 'live, total 700');
+
+  s.balancer.intercept = ({ method }, response) => method === 'POST' && response.writeHead(422).end('The till is closed.');
+  await s.tab.click('button');
+  await allShow([s.tab], (tab) => tab.textContent('#rejected'), 'Not saved: The till is closed.');
 });

@@ -140,6 +140,15 @@ test('a double click has one effect, and a reload keeps the title that is being 
   await allShow(pages, todos, ['newer', 'three', 'four']);
 }));
 
+test('a second tab does not save the title that the first is still editing', withLogs(async (t) => {
+  const pages = await openList(t, ['one']);
+  await control(pages[0], 'title', 0).fill('half');
+  const tab = await openTab(pages[0]);
+  await add(tab, 'two');
+  await allShow([tab], unsent, '');
+  assert.deepEqual(await todos(tab), ['one', 'two']);
+}));
+
 test('a todo that is renamed on one side of a partition and deleted on the other stays deleted', withLogs(async (t) => {
   const pages = await openList(t, ['one', 'two']);
   const [a, b] = pages;
