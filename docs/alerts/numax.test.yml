@@ -123,7 +123,7 @@ tests:
           - exp_labels: {severity: warning, instance: a, module: shop, queue: mail}
             exp_annotations:
               summary: A job in the queue mail of shop is over 5 minutes late.
-              description: Run `numax status` to see why; see docs/guides/job-queues.md.
+              description: Run `numax status` to see why; see docs/guides/jobs.md.
 
   - interval: 1m
     input_series:

@@ -62,7 +62,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A job in the queue {{ $labels.queue }} of {{ $labels.module }} is over 5 minutes late."
-          description: Run `numax status` to see why; see docs/guides/job-queues.md.
+          description: Run `numax status` to see why; see docs/guides/jobs.md.
 
       - alert: NumaxJobsPaused
         expr: numax_jobs_paused == 1

@@ -1,4 +1,4 @@
-// Runs the calls of test nodes turn by turn. docs/design/sdks.md explains how one thread shows the races of several.
+// Runs the calls of test nodes turn by turn. docs/guides/sdks.md explains how one thread shows the races of several.
 //
 // One turn runs at a time. A turn ends when its call returns, or when no promise job is left and the call waits for a timer or a
 // server. The timers and fetches of waits.js continue a call only through this file's queue.

@@ -1,4 +1,4 @@
-// examples/box_office on three nodes: the recipes of docs/guides/rules.md.
+// examples/box_office on three nodes: the recipes of docs/guides/locks.md.
 
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';

@@ -1,4 +1,4 @@
-// Retakes the screenshots of docs/guides/dashboard.md. It first sends five minutes of traffic, to fill the charts.
+// Retakes the screenshots of docs/guides/monitoring.md. It first sends five minutes of traffic, to fill the charts.
 
 import { randomInt } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';

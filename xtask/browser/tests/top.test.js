@@ -1,4 +1,4 @@
-// `numax top` in tmux, on three nodes with a planted divergence. SCREENS=1 prints the screens of docs/guides/top.md.
+// `numax top` in tmux, on three nodes with a planted divergence. SCREENS=1 prints the screens of docs/guides/monitoring.md.
 
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';

@@ -2,7 +2,7 @@
 //!
 //! An [`Undo`] compares the state before the period with the state at its end, entry by entry. Where they differ, it reads the
 //! live entry. If nobody has changed that since, the entry gets its earlier value. Both states are read in pages, and batches are
-//! committed on the way, so memory does not grow with the prefix. docs/design/history.md gives the reasons.
+//! committed on the way, so memory does not grow with the prefix. docs/guides/recover.md gives the reasons.
 //!
 //! | Module | Job |
 //! |---|---|

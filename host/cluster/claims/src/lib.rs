@@ -13,7 +13,7 @@
 //! [`Outcome::Held`] after two rounds. The holder then confirms its turns with [`Event::Confirm`].
 //!
 //! No rule depends on a clock for its safety. Timeouts only decide when a node gives up or tries something else.
-//! `docs/design/claims.md` gives the argument for each rule.
+//! `docs/guides/claims.md` gives the argument for each rule.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(not(test), warn(clippy::indexing_slicing))]

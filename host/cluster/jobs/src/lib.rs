@@ -7,7 +7,7 @@
 //! simulator run the same code. [`Work::run`] carries out the effect that needs a datastore. The scheduler's index only suggests
 //! what to do: each piece of work reads the job's rows again, and they decide.
 //!
-//! docs/design/jobs.md gives the reasons.
+//! docs/guides/jobs.md gives the reasons.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(not(test), warn(clippy::indexing_slicing))]

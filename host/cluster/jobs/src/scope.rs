@@ -1,4 +1,4 @@
-//! The ids that guests and operators see. docs/design/jobs.md gives the reasons.
+//! The ids that guests and operators see. docs/guides/jobs.md gives the reasons.
 //!
 //! The rows of a job with a key are named by a hash of its queue and key, which is the same in every module and cluster. So the job
 //! also stores a *public id*, which depends on its module and on the cluster's [`Scope`]. Both ids begin with the same 8 bytes, so a

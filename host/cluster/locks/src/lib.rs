@@ -9,7 +9,7 @@
 //! a majority has synced it and still knows the session. Any node can end a session by a *takeover*, which decides its proposals
 //! and frees its names.
 //!
-//! Time decides only when a takeover starts. `docs/design/locks.md` gives the argument for each rule.
+//! Time decides only when a takeover starts. `docs/guides/locks.md` gives the argument for each rule.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(not(test), warn(clippy::indexing_slicing))]

@@ -8,7 +8,7 @@
 //! - [`discovery`]: where other nodes may be found.
 //! - [`join`]: a certificate for a new machine, by a token.
 //!
-//! What is in a frame is not known here. The decisions and their reasons: `docs/design/transport-and-identity.md`.
+//! What is in a frame is not known here. The decisions and their reasons: `docs/design/replication.md`.
 
 pub mod ca;
 mod close;

@@ -2,7 +2,7 @@
 //!
 //! A [`Record`] is a signed [`Statement`]. [`Trust`] turns it into a [`Release`], and a [`Ranking`] chooses the current release of a
 //! module. These parts are pure. [`transfer()`] writes a release's [`Files`] to a replica at the pace of the [`Peers`], and
-//! [`publish`] lists its record. A [`Catalog`] reads the records, and [`prune()`] deletes old ones. docs/design/releases.md gives the reasons.
+//! [`publish`] lists its record. A [`Catalog`] reads the records, and [`prune()`] deletes old ones. docs/guides/deploy.md gives the reasons.
 
 #![forbid(unsafe_code)]
 

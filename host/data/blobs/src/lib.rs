@@ -2,7 +2,7 @@
 //!
 //! An [`Upload`] commits each chunk as a batch of its own. Its [`Manifest`] comes last, so causal delivery gives every node the
 //! chunks first. A [`Sweep`] removes the chunks that a turn has left unused. A [`Leftover`] is what a crash has left.
-//! docs/design/blobs.md gives the reasons.
+//! docs/guides/blobs.md gives the reasons.
 
 #![forbid(unsafe_code)]
 

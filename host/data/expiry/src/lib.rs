@@ -2,7 +2,7 @@
 //!
 //! They are rows of [`Kind::EXPIRING`](numax_crdt::Kind::EXPIRING) that carry a deadline. A read ignores what is past its deadline.
 //! The [`Cleaner`] later removes such rows with ordinary batches. The time always comes from the caller.
-//! docs/design/expiry.md gives the reasons.
+//! docs/guides/expiry.md gives the reasons.
 
 #![forbid(unsafe_code)]
 

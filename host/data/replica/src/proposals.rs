@@ -9,7 +9,7 @@
 //! last     = the register __nx/last-proposal/SESSION   the highest number whose parts are all stored (8 bytes)
 //! waiting  = the local row __nx/proposed/SESSION/NUMBER   the turn's node-local writes, as a record of the log
 //! ```
-//! Numbers are big-endian, and hexadecimal in a key. Cluster locks make the decision: `docs/design/locks.md` has its rules.
+//! Numbers are big-endian, and hexadecimal in a key. Cluster locks make the decision: `docs/guides/locks.md` has its rules.
 
 use parking_lot::Mutex;
 use std::sync::Arc;

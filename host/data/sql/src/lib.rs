@@ -10,7 +10,7 @@
 //! - Reading in a turn that has written: `write_lock` lends the `scratch` connection, into which `tracker` loads the turn's `view`.
 //! - Writing from a turn: `stored` has the tables of `[database]`, and `environment` the clock and random numbers of their statements.
 //!
-//! docs/design/sql.md gives the reasons.
+//! docs/guides/sql.md gives the reasons.
 
 #![deny(unsafe_code)]
 

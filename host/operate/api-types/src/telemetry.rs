@@ -1,4 +1,4 @@
-//! The telemetry report. docs/guides/telemetry.md lists its fields; it must never identify a node or its data.
+//! The telemetry report. docs/guides/monitoring.md lists its fields; it must never identify a node or its data.
 
 use serde::Serialize;
 use utoipa::ToSchema;

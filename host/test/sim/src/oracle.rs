@@ -1,4 +1,4 @@
-//! What must hold, whatever happens. The promises are listed in `docs/design/simulation.md`, under the words that violations
+//! What must hold, whatever happens. The promises are listed in `docs/design/testing.md`, under the words that violations
 //! carry.
 
 use crate::deeds::Deeds;

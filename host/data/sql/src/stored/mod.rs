@@ -1,7 +1,7 @@
 //! The tables of a `[database]`, whose rows are stored in replicated maps.
 //!
 //! SQLite stays a cache. A statement that writes runs on the scratch connection, and the rows that it has changed are copied to the
-//! turn's draft at once. From then on they are ordinary writes of that turn. docs/design/database.md gives the reasons.
+//! turn's draft at once. From then on they are ordinary writes of that turn. docs/guides/database.md gives the reasons.
 //!
 //! - The declaration: `compile` turns the text of a schema into a `schema`, `merge` checks what may merge, and `evolution` and
 //!   `trial` compare two versions. `tokens` splits SQL text.

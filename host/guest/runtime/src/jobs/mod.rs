@@ -1,4 +1,4 @@
-//! Runs attempts of jobs. The scheduler decides which attempt runs when; see docs/design/jobs.md.
+//! Runs attempts of jobs. The scheduler decides which attempt runs when; see docs/guides/jobs.md.
 //!
 //! Each attempt has an instance of its own, from the same pools as requests. So a slow job holds up no timer and no other job.
 

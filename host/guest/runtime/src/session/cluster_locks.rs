@@ -1,4 +1,4 @@
-//! `turn.lock` and `turn.once`. docs/design/turns.md explains the rules.
+//! `turn.lock` and `turn.once`. docs/guides/turns.md explains the rules.
 //!
 //! A turn first gets a share of the node's hold on a name, and then takes the local lock of that name. From then on it reads
 //! the undecided batches of the node's session too. It keeps the share until its batch is proposed, and the local lock until that is

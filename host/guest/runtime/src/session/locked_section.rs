@@ -1,5 +1,5 @@
 //! The part of a turn in which the guest relies on its locks, whether local or cluster locks. A commit point that the guest has not
-//! asked for would release them unnoticed, so it stops the guest. docs/design/turns.md explains the rules.
+//! asked for would release them unnoticed, so it stops the guest. docs/guides/turns.md explains the rules.
 
 use super::{Lost, Session};
 use crate::error::RunError;

@@ -1,5 +1,5 @@
 //! Removes what interrupted uploads of files and large documents have left, and the chunks of deleted files on a full disk.
-//! docs/design/blobs.md gives the rules.
+//! docs/guides/blobs.md gives the rules.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! Runs a WASI 0.3 guest with turns. docs/design/turns.md explains the design.
+//! Runs a WASI 0.3 guest with turns. docs/guides/turns.md explains the design.
 //!
 //! Such a guest waits inside wasmtime's event loop, where no wrapper sees it. The [driver](drive) leaves that loop to commit
 //! when the instance is idle, and to run [jobs](with_data) that need the session across a wait.

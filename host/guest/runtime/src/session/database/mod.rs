@@ -1,4 +1,4 @@
-//! Runs a guest's statements on its `[database]`. docs/design/database.md explains the rules.
+//! Runs a guest's statements on its `[database]`. docs/guides/database.md explains the rules.
 //!
 //! Queries take no lock. The first write that does not merge takes the database's cluster lock, and then runs the call's earlier queries
 //! again. If a result differs, the call starts again, and this time takes the lock before its first statement.

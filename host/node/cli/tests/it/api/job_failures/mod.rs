@@ -1,4 +1,4 @@
-//! The table of failures in docs/design/jobs.md, on real nodes. A receiver in the test sees each attempt.
+//! The table of failures in docs/guides/jobs.md, on real nodes. A receiver in the test sees each attempt.
 
 mod ids;
 mod lifecycle;
