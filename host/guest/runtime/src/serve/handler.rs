@@ -152,6 +152,7 @@ impl ModuleHandler {
         if let Some(named) = batch::named(&head.headers, bus).filter(|_| grant.policy().reaches_data()) {
             is_batch_missing = !batch::arrives(&**pool.runtime.backend(), named).await;
             if is_batch_missing && batch::is_required(&head.headers) {
+                // `@numax/client` recognises this text.
                 return plain(StatusCode::SERVICE_UNAVAILABLE, "this node lacks an earlier write; try again");
             }
             if !is_batch_missing && !head.method.is_safe() {
