@@ -109,7 +109,7 @@ mod tests {
         let read = |path: &str| fs::read_to_string(shell::root().join(path)).unwrap();
         let files = ["policy.toml", "src/accounts.js", "src/names.js", "src/seats.js"];
         let app = files.map(|file| read(&format!("examples/box_office/{file}"))).concat();
-        let guide = read("docs/guides/rules.md");
+        let guide = read("docs/guides/locks.md");
         let blocks = guide.split("```").skip(1).step_by(2).filter_map(|block| block.split_once('\n'));
         let recipes = Vec::from_iter(blocks.filter(|(language, _)| *language != "sh"));
         assert!(recipes.len() >= 5, "the guide has only {} blocks of code", recipes.len());
