@@ -1,4 +1,4 @@
-// Follows docs/guides/data-shape.md on three nodes, with the guide's own code.
+// Follows "Change your data's shape" in docs/guides/data.md on three nodes, with the guide's own code.
 
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -7,8 +7,9 @@ import { test } from 'node:test';
 import { Cluster, home, numax, withLogs } from './nodes.js';
 import { eventually } from './wait.js';
 
-const guide = readFileSync(new URL('../../../docs/guides/data-shape.md', import.meta.url), 'utf8');
-const blocks = Array.from(guide.matchAll(/^```\w+\n(.*?)^```/gms), ([, code]) => code);
+const guide = readFileSync(new URL('../../../docs/guides/data.md', import.meta.url), 'utf8');
+const section = guide.split('\n## ').find((text) => text.startsWith("Change your data's shape"));
+const blocks = Array.from(section.matchAll(/^```\w+\n(.*?)^```/gms), ([, code]) => code);
 assert.equal(blocks.length, 6);
 const [first, writeBoth, backfill, backfillPolicy, readNew, writeNew] = blocks;
 const [readOld, writeOld] = first.split('\n\n');

@@ -1,4 +1,4 @@
-//! The module and the policy of `docs/guides/presigned-urls.md`, against an S3 server that checks signatures.
+//! The presigned URLs of `docs/guides/blobs.md`, against an S3 server that checks signatures.
 
 use std::process::Command;
 
@@ -8,10 +8,11 @@ use crate::api::support::{Site, fetch, send};
 use crate::new::numax;
 use crate::program::Running;
 
-const GUIDE: &str = include_str!("../../../../../docs/guides/presigned-urls.md");
+const GUIDE: &str = include_str!("../../../../../docs/guides/blobs.md");
 
 fn between(start: &str, end: &str) -> &'static str {
-    GUIDE.split_once(start).unwrap().1.split_once(end).unwrap().0
+    let section = GUIDE.split_once("## Large files in an object store").unwrap().1;
+    section.split_once(start).unwrap().1.split_once(end).unwrap().0
 }
 
 #[test]
