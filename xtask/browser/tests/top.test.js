@@ -1,8 +1,7 @@
-// `numax top` in tmux, on three nodes with a planted divergence. SCREENS=1 prints the screens of docs/guides/monitoring.md.
+// `numax top` in tmux, on three nodes with a planted divergence.
 
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { numax, withLogs } from './nodes.js';
 import { READ_TOKEN, startShops } from './shops.js';
 import { Top } from './terminal.js';
@@ -10,41 +9,37 @@ import { eventually } from './wait.js';
 
 let nodes, api;
 
-const print = (screen) => process.env.SCREENS && console.log(`\`\`\`text\n${screen}\`\`\``);
-
 before(withLogs(async () => {
   nodes = await startShops();
   api = nodes[2].api;
-  // Three minutes of samples fill the charts.
-  if (process.env.SCREENS) await sleep(180_000);
 }));
 
 test('all six views show the cluster, and one key explains the divergence', withLogs(async (t) => {
   const top = await Top.open(t, ['--data', 'a']);
-  print(await top.shows('3 nodes', /shop-1 \(this\) +● alive.*in sync/, /shop-2 +● alive +[\d.]+ m?s .*in sync/, /s ─+ shop-3/));
+  await top.shows('3 nodes', /shop-1 \(this\) +● alive.*in sync/, /shop-2 +● alive +[\d.]+ m?s .*in sync/, /s ─+ shop-3/);
 
   await top.press('2');
-  print(await top.shows(/demo:visits +counters +\d+ +\d+ s +shop-\d/, 'shop:stock maps {apples=402', /total \d+ +by shop-3/));
+  await top.shows(/demo:visits +counters +\d+ +\d+ s +shop-\d/, 'shop:stock maps {apples=402', /total \d+ +by shop-3/);
   await top.press('/', 'shop: family=maps', 'Enter');
   assert.doesNotMatch(await top.shows('field pears 17'), /demo:visits/);
 
   await top.press('3');
-  print(await top.shows(/↑ shop-1 +counters +demo:visits/, /↓ shop-3/));
+  await top.shows(/↑ shop-1 +counters +demo:visits/, /↓ shop-3/);
   await top.press('/', 'peer=shop-2', 'Enter');
   assert.doesNotMatch(await top.shows('/peer=shop-2 ─', /↓ shop-2/), /[↑↓] shop-[13]/);
 
   await top.press('5');
-  print(await top.shows(/[1-9][\d.]* from peers +││ p50 .* p95 .* p99/, '0% of responses are 5xx', '█'));
+  await top.shows(/[1-9][\d.]* from peers +││ p50 .* p95 .* p99/, '0% of responses are 5xx', '█');
 
   await top.press('6');
-  print(await top.shows(/visits.rust +● running/, /calls .*counters \d+/, /━.* of /));
+  await top.shows(/visits.rust +● running/, /calls .*counters \d+/, /━.* of /);
 
   await top.press('4');
   await top.shows('1 value differs', 'maps shop:stock, field apples', 'shop-1 402', 'shop-2 402', 'shop-3 398', 'with 2 peers');
   const compared = await numax('compare', '--data', 'a', '--json').catch((error) => error);
   assert.equal(compared.code, 1);
   const [finding] = JSON.parse(compared.stdout).findings;
-  print(await top.shows(finding.explanation, finding.next, 'with 2 peers'));
+  await top.shows(finding.explanation, finding.next, 'with 2 peers');
   assert.ok((await numax('modules', '--data', 'a')).split('\n').every((line) => line.length <= 80));
 }));
 

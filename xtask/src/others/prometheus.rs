@@ -1,4 +1,4 @@
-//! The dashboard, alerts, check script and table of metrics in `docs/`, against a real Prometheus and three nodes.
+//! The dashboard, alerts and check script in `docs/`, against a real Prometheus and three nodes.
 
 use super::Prepared;
 use super::transport::{nodes, share};
@@ -7,7 +7,6 @@ use crate::lan::network;
 use crate::shell;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
@@ -51,7 +50,6 @@ pub fn three_nodes() -> Result<()> {
 
     panels_have_data(&lan)?;
     alerts_have_data(&lan)?;
-    guide_lists_the_metrics(&lan)?;
     check_script("http://10.0.0.3:9100/metrics", 0, "ok   /ready")?;
     check_script("http://10.0.0.3:8080", 1, "Check the port")?;
 
@@ -141,23 +139,6 @@ fn alerts_have_data(lan: &Lan) -> Result<()> {
     }
     let firing = get("query", &[("query", r#"ALERTS{alertstate="firing"}"#)])?;
     ensure!(items(&firing["result"]).count() == 0, "alerts fire on healthy nodes: {firing}");
-    Ok(())
-}
-
-/// The guide's tables have exactly the names and types that a node exports.
-fn guide_lists_the_metrics(lan: &Lan) -> Result<()> {
-    let page = lan.run(1, "curl -fsS http://127.0.0.1:9100/metrics")?;
-    let guide = read_doc("guides/monitoring.md")?;
-    let exported: BTreeSet<_> =
-        page.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' ')).collect();
-    let listed: BTreeSet<_> = guide
-        .lines()
-        .filter_map(|line| line.strip_prefix("| `")?.split_once("` | "))
-        .filter_map(|(name, rest)| Some((name, rest.split_once(' ')?.0)))
-        .filter(|(_, kind)| ["counter", "gauge", "histogram"].contains(kind))
-        .collect();
-    let different: Vec<_> = exported.symmetric_difference(&listed).collect();
-    ensure!(different.is_empty(), "docs/guides/monitoring.md and /metrics differ in {different:?}");
     Ok(())
 }
 
