@@ -30,38 +30,30 @@ export function slug(source: string): string {
 type Entry = string | [slug: string, label: string] | { label: string; items: Entry[] };
 
 const CURRENT: Entry[] = [
-  { label: 'Start', items: [['', 'Overview'], 'guides/choosing', 'guides/install', 'guides/start', 'guides/three-nodes', 'whitepaper'] },
+  { label: 'Start', items: [['', 'Overview'], 'guides/install', 'guides/start', 'guides/three-nodes', 'guides/choosing'] },
   {
     label: 'Write apps',
     items: [
-      'guides/database', 'guides/data', 'guides/sql', 'guides/rules', 'guides/jobs', 'guides/claims', 'guides/expiry', 'guides/blobs',
-      'guides/presigned-urls', 'guides/data-shape', 'guides/login',
-      'guides/files', 'guides/live', 'guides/offline', 'guides/hocuspocus', 'guides/events', 'guides/outside', 'guides/chaos',
-      { label: 'SDKs', items: [['sdk-rust', 'Rust'], ['sdk-go', 'Go'], ['sdk-js', 'JavaScript'], ['sdk-python', 'Python']] },
+      'guides/database', 'guides/http', 'guides/live', 'guides/offline', 'guides/jobs', 'guides/login', 'guides/testing',
+      'guides/turns', 'guides/locks', 'guides/data', 'guides/sql', 'guides/claims', 'guides/expiry', 'guides/blobs', 'guides/documents',
+      'guides/events', 'guides/outside',
+      { label: 'SDKs', items: [['guides/sdks', 'Overview'], ['sdk-rust', 'Rust'], ['sdk-go', 'Go'], ['sdk-js', 'JavaScript'], ['sdk-python', 'Python']] },
       { label: 'Examples', items: [['examples', 'Overview'], 'examples/*'] },
     ],
   },
   {
     label: 'Run nodes',
     items: [
-      'guides/production', 'guides/cluster', 'guides/sites', 'guides/deploy', 'guides/registries', 'guides/copies', 'guides/locks', 'guides/http',
-      'guides/secrets', 'guides/policies', 'guides/api', 'guides/snapshots', 'guides/recover', 'guides/erase',
-      'guides/job-queues',
+      'guides/production', 'guides/cluster', 'guides/deploy', 'guides/snapshots', 'guides/recover', 'guides/monitoring',
+      'guides/copies', 'guides/secrets', 'guides/policies', 'guides/api', 'guides/finding-a-divergence',
     ],
   },
-  {
-    label: 'Monitor',
-    items: ['guides/monitoring', 'guides/alerts', 'guides/tracing', 'guides/dashboard', 'guides/top', 'guides/finding-a-divergence', 'guides/telemetry'],
-  },
-  {
-    label: 'Upgrade and migrate',
-    items: ['guides/upgrading', 'changelog', 'guides/compatibility', 'guides/legacy', 'guides/other-hosts'],
-  },
+  { label: 'Upgrade and migrate', items: ['guides/upgrading', 'changelog', 'guides/legacy', 'guides/other-hosts'] },
   { label: 'More guides', items: ['guides/*'] },
   {
     label: 'Reference',
     items: [
-      'reference/settings', 'reference/policy',
+      'reference/settings', 'reference/policy', 'reference/metrics', 'reference/alerts',
       { label: 'Command line', items: [['reference/cli', 'Overview'], 'reference/cli/*'] },
       { label: 'Host API', items: [['reference/host', 'Overview'], ['reference/host/table', 'Grants and commit points'], 'reference/host/*'] },
       { label: 'REST API', items: [['reference/rest', 'Overview'], 'reference/rest/*', 'reference/rest/schemas'] },

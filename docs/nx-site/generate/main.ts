@@ -5,15 +5,17 @@ import path from 'node:path';
 import { OUTLINES, listed, sidebar, slug, sources } from './contents.ts';
 import { convert } from './markdown.ts';
 import { BASE, LATEST, LEGACY, REPOSITORY, ROOT, read, type Page } from './project.ts';
-import { withAlertRules } from './reference/alerts.ts';
+import { redirects } from './redirects.ts';
+import { alertRules } from './reference/alerts.ts';
 import { commandLine } from './reference/cli.ts';
 import { hostApi } from './reference/host.ts';
+import { metrics } from './reference/metrics.ts';
 import { policyKeys } from './reference/policy.ts';
 import { restApi } from './reference/rest.ts';
 import { settings } from './reference/settings.ts';
 
 const load = (source: string): Page => ({ source, markdown: read(source) });
-const current = [...sources().map(load).map(withAlertRules), ...commandLine(), ...hostApi(), ...restApi(), settings(), policyKeys()];
+const current = [...sources().map(load), ...commandLine(), ...hostApi(), ...restApi(), settings(), policyKeys(), await metrics(), alertRules()];
 const legacyGuides = current.filter((page) => page.source !== 'README.md' && listed(OUTLINES[LEGACY]).includes(slug(page.source)));
 const versions: Record<string, Page[]> = {
   [LATEST]: current,
@@ -66,9 +68,9 @@ function writePage(version: string, page: Page): void {
 }
 
 /** Astro's own redirect pages drop the fragment. */
-function writeAlias(page: Page): void {
-  const target = encodeURI(address(LATEST, page));
-  write(`public/latest/${slug(page.source)}/index.html`, `<!doctype html>
+function writeRedirect(from: string, to: string): void {
+  const target = encodeURI(`${BASE}/${to}/`);
+  write(`public/${from}/index.html`, `<!doctype html>
 <html lang="en"><meta charset="utf-8"><title>numax</title><meta name="robots" content="noindex">
 <script>location.replace("${target}" + location.hash)</script>
 <noscript><meta http-equiv="refresh" content="0; url=${target}"></noscript>
@@ -78,7 +80,7 @@ function writeAlias(page: Page): void {
 
 for (const folder of ['src/content', 'public']) rmSync(folder, { recursive: true, force: true });
 for (const [version, pages] of Object.entries(versions)) pages.forEach((page) => writePage(version, page));
-current.forEach(writeAlias);
+for (const [from, to] of redirects(current.map((page) => slug(page.source)))) writeRedirect(from, to);
 write('public/favicon.svg', read('host/operate/dashboard/assets/icon.svg'));
 const sidebars = Object.entries(versions).map(([label, pages]) => ({ label, items: sidebar(label, pages.map((page) => slug(page.source))) }));
 write('src/content/sidebar.json', JSON.stringify(sidebars));

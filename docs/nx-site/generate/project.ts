@@ -27,10 +27,14 @@ export const SITE = new URL(process.env.NUMAX_SITE_URL ?? githubPages);
 /** The path of the site on its host, without a trailing slash. */
 export const BASE = SITE.pathname.replace(/\/$/, '');
 
+export function program(): string {
+  if (!process.env.NUMAX) throw new Error('NUMAX must name the program; `cargo xtask docs` sets it');
+  return process.env.NUMAX;
+}
+
 /** Runs the program without the caller's `NX_` variables, and returns its standard output. */
 export function numax(args: string[], cwd: string = ROOT): string {
-  if (!process.env.NUMAX) throw new Error('NUMAX must name the program; `cargo xtask docs` sets it');
-  return execFileSync(process.env.NUMAX, args, { cwd, env: {}, encoding: 'utf8', stdio: 'pipe' });
+  return execFileSync(program(), args, { cwd, env: {}, encoding: 'utf8', stdio: 'pipe' });
 }
 
 export interface Page {

@@ -50,6 +50,13 @@ test('in a browser', async (t) => {
     assert.equal(await page.locator('h1').innerText(), 'Getting started');
   });
 
+  await t.test('the address of a removed page leads to its content', async () => {
+    for (const version of [LATEST, 'latest']) {
+      await page.goto(`${version}/guides/erase/#what-remains`, { waitUntil: 'commit' });
+      await page.waitForURL(`${LATEST}/guides/recover/#what-remains`);
+    }
+  });
+
   await t.test('the version menu switches the page and the sidebar', async () => {
     for (const [version, other] of [['v0.1', LATEST], [LATEST, 'v0.1']]) {
       await page.locator('header').getByLabel('Select version').selectOption(`${BASE}/${version}/`);

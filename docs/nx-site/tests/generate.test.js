@@ -2,12 +2,15 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
-import { sidebar } from '../generate/contents.ts';
+import { sidebar, slug, sources } from '../generate/contents.ts';
 import { deadLinks } from '../generate/links.ts';
 import { convert, prose } from '../generate/markdown.ts';
 import { LATEST, numax, read } from '../generate/project.ts';
+import { MOVED, redirects } from '../generate/redirects.ts';
+import { alertRules } from '../generate/reference/alerts.ts';
 import { commandLine } from '../generate/reference/cli.ts';
 import { hostApi } from '../generate/reference/host.ts';
+import { metricRows, metrics } from '../generate/reference/metrics.ts';
 import { settingRows, settings } from '../generate/reference/settings.ts';
 
 function folderWith(t, files) {
@@ -42,7 +45,30 @@ test('help text stays text', () => {
 test('a page that the outline does not name appears once in the sidebar', () => {
   const slugs = ['guides/new', 'design/new', 'other'];
   const text = JSON.stringify(sidebar(LATEST, slugs));
-  for (const slug of slugs) assert.equal(text.split(`"${LATEST}/${slug}"`).length, 2, slug);
+  for (const name of slugs) assert.equal(text.split(`"${LATEST}/${name}"`).length, 2, name);
+});
+
+test('the address of a removed page redirects to a page, in the current version and in latest', () => {
+  const targets = redirects(sources().map(slug));
+  for (const [from, to] of Object.entries(MOVED)) {
+    assert.deepEqual([targets.get(`${LATEST}/${from}`), targets.get(`latest/${from}`)], Array(2).fill(`${LATEST}/${to}`));
+  }
+  assert.equal(targets.get('latest'), LATEST);
+});
+
+test('a redirect can neither hide a page nor lead to a missing one', () => {
+  const slugs = Object.values(MOVED);
+  assert.throws(() => redirects([...slugs, 'guides/top']), /guides\/top is a page/);
+  assert.throws(() => redirects(slugs.filter((name) => name !== 'guides/monitoring')), /guides\/monitoring, which is not a page/);
+});
+
+test('the metrics page has each metric that the alerts, Grafana and the guide use', async () => {
+  const { markdown } = await metrics();
+  const users = [alertRules().markdown, read('docs/dashboards/numax.json'), read('docs/guides/monitoring.md')].join('\n');
+  const names = users.match(/\bnumax_\w+[a-z]\b/g).map((name) => name.replace(/_(bucket|sum|count)$/, ''));
+  assert.deepEqual(names.filter((name) => !markdown.includes(`| \`${name}\` |`)), []);
+  assert.deepEqual(metricRows('# HELP b B.\n# TYPE b gauge\nb 1\n# HELP a <A>\n# TYPE a counter\n'), [['`a`', 'counter', '\\<A\\>'], ['`b`', 'gauge', 'B.']]);
+  for (const text of ['not found', '# HELP a A.\na 1\n']) assert.throws(() => metricRows(text), /cannot read/);
 });
 
 test('each flag that the shell completes is documented', () => {

@@ -14,16 +14,15 @@ interface Rule {
 
 function section(rule: Rule): string {
   return blocks(
-    `### ${rule.alert}`,
+    `## ${rule.alert}`,
     prose(rule.annotations.summary.replace(/\{\{ \$labels\.(\w+) \}\}/g, '`$1`')),
     fence('promql wrap', rule.expr),
     `Fires ${rule.for ? `after ${rule.for}` : 'at once'} with severity **${rule.labels.severity}**. ${prose(rule.annotations.description)}`,
   );
 }
 
-/** Appends the rules to the guide to alerts. Returns any other page unchanged. */
-export function withAlertRules(page: Page): Page {
-  if (page.source !== 'docs/guides/alerts.md') return page;
+export function alertRules(): Page {
   const groups: { rules: Rule[] }[] = parse(read('docs/alerts/numax.yml')).groups;
-  return { ...page, markdown: blocks(page.markdown, '## Rules', ...groups.flatMap((group) => group.rules).map(section)) };
+  const introduction = 'These rules are in [numax.yml](/docs/alerts/numax.yml). [Monitoring](/docs/guides/monitoring.md#alerts) shows how to adapt them.';
+  return { source: 'docs/reference/alerts.md', markdown: blocks('# Alerting rules', introduction, ...groups.flatMap((group) => group.rules).map(section)) };
 }
