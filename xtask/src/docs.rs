@@ -64,7 +64,6 @@ fn check_prerequisites(options: &Options) -> Result<()> {
     }
     ensure!(Language::JavaScript.present(), "the site needs Node.js and npm; install them");
     if options.run {
-        ensure!(Language::Python.present(), "the tutorials need python3; install it, or leave out --run");
         if let Some(why) = network::obstacle(&[CURL, ("chromium", "chromium")]) {
             bail!("cannot run the tutorials: {why}; leave out --run to only build the site");
         }

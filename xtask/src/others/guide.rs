@@ -2,7 +2,7 @@
 //!
 //! In a `console` block, `one$`, `two$` and `three$` say where a command runs, and one that ends in `&` goes on in the
 //! background. The lines below a command are what it prints, sooner or later; `…` stands for anything.
-//! `kill -9 %%` ends the host's last background command.
+//! `kill` ends the host's last background command.
 
 use crate::lan::hosts::Lan;
 use crate::shell;
@@ -11,12 +11,28 @@ use std::fs;
 
 const HOSTS: [&str; 3] = ["one$ ", "two$ ", "three$ "];
 
+/// The hosts cannot download the tools that build the tutorial's app. Their guest takes its name and its variables instead.
+const STAND_IN: &str = r#"mkdir dist && cp app.wasm dist/desks.wasm &&
+    sed '/^.capabilities.$/a env = ["BETTER_AUTH_SECRET", "BETTER_AUTH_URL"]' app.policy.toml > dist/desks.policy.toml"#;
+
+/// A path at which the tutorial's app responds with 200. The guest does that at `/`.
+const HEALTH_PATH: &str = "/api/auth/ok";
+
 pub fn cluster() -> Result<()> {
     follow(&Lan::new(3)?, "docs/guides/cluster.md")
 }
 
 pub fn mutual_tls() -> Result<()> {
-    follow(&Lan::new(3)?, "docs/guides/three-nodes.md")
+    let document = "docs/guides/three-nodes.md";
+    let text = fs::read_to_string(shell::root().join(document))?;
+    let settings = text.split("```").find_map(|block| block.strip_prefix("toml\n"));
+    let settings = settings.context("the document has no numax.toml")?;
+    let lan = Lan::new(3)?;
+    for host in 1..=3 {
+        fs::write(lan.folder(host).join("numax.toml"), settings)?;
+    }
+    lan.run(1, STAND_IN)?;
+    follow(&lan, document)
 }
 
 pub fn discovery_lan() -> Result<()> {
@@ -35,7 +51,7 @@ fn follow(lan: &Lan, document: &str) -> Result<()> {
     let mut background = Vec::new();
     let mut invitations = 0..;
     for (host, command, wanted) in steps(&text)? {
-        let mut command = command.to_owned();
+        let mut command = command.replace(HEALTH_PATH, "/");
         // What a reader copies from one terminal to another, or from one machine to another.
         if command.contains("TOKEN") {
             let line = lan.invitation(invitations.next().unwrap_or_default())?;
@@ -52,7 +68,7 @@ fn follow(lan: &Lan, document: &str) -> Result<()> {
         if let Some(command) = command.strip_suffix('&') {
             background.push((host, lan.spawn(host, command)?));
             lan.until(command, [host], |host| shown(lan.log(host)))?;
-        } else if command == "kill -9 %%" {
+        } else if command.starts_with("kill ") {
             let last = background.iter().rposition(|(owner, _)| *owner == host);
             background.remove(last.context("the host has no background command to kill")?);
         } else if wanted.is_empty() {

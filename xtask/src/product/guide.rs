@@ -1,8 +1,8 @@
 //! `docs/guides/start.md`, done as it is written.
 //!
 //! Blocks of `sh` are run line by line; what follows `# →` must be printed, sooner or later. `numax dev` and `numax run` go on
-//! until the next of them. A `diff` is an edit of the file that it names. Lines of `text` must be said by the numax that runs,
-//! up to a `…`. A `<kbd>` is pressed.
+//! until the next of them. A `diff` is an edit of the file that it names, and other code is appended to the file that its first
+//! line names. Lines of `text` must be said by the numax that runs, up to a `…`. A `<kbd>` is pressed.
 
 use super::Bench;
 use crate::foreground::Foreground;
@@ -20,11 +20,12 @@ const PORT: usize = 8080;
 
 /// Follows the guide from its first line to its last.
 pub fn start(bench: &Bench) -> Result<()> {
-    if !Language::Python.present() || !shell::exists("curl", "--version") {
-        bail!(Unavailable("it needs Python and curl".into()));
+    if !Language::JavaScript.present() || !shell::exists("curl", "--version") {
+        bail!(Unavailable("it needs Node.js and curl".into()));
     }
     let guide = fs::read_to_string(shell::root().join("docs/guides/start.md"))?;
-    let mut reader = Reader { bench, folder: bench.home.clone(), numax: None, urls: Vec::new() };
+    let mut reader =
+        Reader { bench, folder: bench.home.clone(), exports: String::new(), numax: None, urls: Vec::new() };
     for (number, part) in guide.split("```").enumerate() {
         if number % 2 == 0 {
             let mut keys = part.split("<kbd>").skip(1).filter_map(|rest| rest.split('<').next());
@@ -39,6 +40,8 @@ pub fn start(bench: &Bench) -> Result<()> {
 struct Reader<'a> {
     bench: &'a Bench,
     folder: PathBuf,
+    /// The `export` lines so far. Each command has its own shell, which runs them first.
+    exports: String,
     numax: Option<Foreground>,
     urls: Vec<String>,
 }
@@ -52,12 +55,22 @@ impl Reader<'_> {
         match block.split_once('\n').unwrap_or_default() {
             ("sh", lines) => lines.lines().try_for_each(|line| self.run(line)),
             ("diff", diff) => self.edit(diff),
+            ("ts" | "sql" | "toml" | "html", code) => self.append(code),
             ("text", lines) => {
                 let mut words = lines.lines().filter_map(|line| line.split('…').next());
                 words.try_for_each(|words| self.numax()?.says(words.trim()).map(drop))
             }
             (other, _) => bail!("nobody knows what to do with `{other}`"),
         }
+    }
+
+    fn append(&self, code: &str) -> Result<()> {
+        let (comment, lines) = code.split_once('\n').unwrap_or_default();
+        let name = comment.split(' ').find(|word| word.contains('.')).context("it names no file")?;
+        let file = self.folder.join(name);
+        ensure!(file.exists() == comment.contains("Add to"), "the comment is wrong about {name}");
+        let text = fs::read_to_string(&file).unwrap_or_default();
+        Ok(fs::write(file, text + lines)?)
     }
 
     fn edit(&self, diff: &str) -> Result<()> {
@@ -77,6 +90,11 @@ impl Reader<'_> {
     fn run(&mut self, line: &str) -> Result<()> {
         if let Some(folder) = line.strip_prefix("cd ") {
             self.folder.push(folder);
+            return Ok(());
+        }
+        if line.starts_with("export ") {
+            self.exports.push_str(line);
+            self.exports.push('\n');
             return Ok(());
         }
         if line.starts_with("numax dev") || line.starts_with("numax run") {
@@ -107,7 +125,8 @@ impl Reader<'_> {
     fn shell(&self, line: &str) -> Result<Command> {
         let ours = self.bench.numax.parent().context("the program has no folder")?;
         let mut command = Command::new("sh");
-        command.args(["-c", line]).current_dir(&self.folder).env("no_proxy", "127.0.0.1");
+        let script = format!("{}{line}", self.exports);
+        command.args(["-c", &script]).current_dir(&self.folder).env("no_proxy", "127.0.0.1");
         command.env("PATH", format!("{}:{}", ours.display(), env::var("PATH")?));
         command.env("XDG_DATA_HOME", self.bench.home.join("user-data"));
         Ok(command)
