@@ -16,7 +16,7 @@ after(() => clearInterval(traffic));
 const address = async () => `127.0.0.1:${await freePort()}`;
 
 /** Counts a visit. This fails silently while a test has stopped the node. */
-export const visit = ({ http }) => fetch(`http://${http}/visits`, { method: 'POST' }).then((it) => it.text()).catch(() => {});
+const visit = ({ http }) => fetch(`http://${http}/visits`, { method: 'POST' }).then((it) => it.text()).catch(() => {});
 
 /** Returns the processes, each with its `data` folder and its `http`, `api` and `dashboard` addresses. */
 export async function startShops() {
