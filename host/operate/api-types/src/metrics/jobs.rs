@@ -4,7 +4,7 @@ use super::format::Page;
 use crate::{JobState, QueueFacts, QueueList};
 
 pub(super) fn facts(page: &mut Page, list: &QueueList, now_ms: u64) {
-    page.gauge("numax_jobs", "Stored jobs of the whole cluster.");
+    page.gauge("numax_jobs", "Stored jobs: `waiting`, `running` or `failed`. Label: `state`.");
     for queue in &list.queues {
         for state in JobState::ALL {
             let [module, name] = labels(queue);
@@ -21,7 +21,9 @@ pub(super) fn facts(page: &mut Page, list: &QueueList, now_ms: u64) {
     }
     page.gauge("numax_jobs_paused_after_restore", "1 if the node runs no jobs because it was restored.")
         .value(u8::from(list.paused_after_restore));
-    page.counter("numax_job_attempts_total", "Attempts on this node.");
+    let help = "Attempts on this node: `done`, postponed to `later`, `retried`, or `failed` with no \
+                further attempt. Label: `result`.";
+    page.counter("numax_job_attempts_total", help);
     for queue in &list.queues {
         let [module, name] = labels(queue);
         let it = queue.attempts;

@@ -12,14 +12,17 @@ pub(super) fn facts(page: &mut Page, modules: &[ModuleFacts]) {
     let each = |read: fn(&ModuleFacts) -> u64| {
         summed(modules.iter().map(move |module| (&module.name, read(module))))
     };
-    page.gauge("numax_module_info", "The SHA-256 of a module's component; always 1.");
+    page.gauge("numax_module_info", "The SHA-256 of a module's component; always 1. Label: `sha256`.");
     let hashes = modules.iter().filter_map(|module| Some((&module.name, module.sha256.as_ref()?)));
     for (module, sha256) in BTreeSet::from_iter(hashes) {
         page.sample(&[("module", module), ("sha256", sha256)], 1);
     }
     page.gauge("numax_module_instances", "Instances.").by("module", each(|module| module.instances));
-    page.gauge("numax_live_connections", "Open live connections.")
-        .by("module", each(|module| module.live_connections));
+    page.gauge(
+        "numax_live_connections",
+        "Open live connections. A hocuspocus socket and each of its documents count as one each.",
+    )
+    .by("module", each(|module| module.live_connections));
     page.gauge("numax_module_memory_bytes", "Memory of all instances.")
         .by("module", each(|module| module.memory));
     let help = "CPU time of all calls, including host calls.";
@@ -35,16 +38,22 @@ pub(super) fn facts(page: &mut Page, modules: &[ModuleFacts]) {
     page.counter("numax_module_reloads_total", "Successful reloads.")
         .by("module", each(|module| module.reloads));
 
-    page.gauge("numax_module_quota_limit", "The limit of a quota.");
+    page.gauge("numax_module_quota_limit", "The limit of a quota. Label: `quota`.");
     quotas(page, modules, |quota| quota.limit);
-    page.gauge("numax_module_quota_guaranteed", "The part of the limit that is reserved for the module.");
+    page.gauge(
+        "numax_module_quota_guaranteed",
+        "The part of the limit that is reserved for the module. Label: `quota`.",
+    );
     quotas(page, modules, |quota| quota.guaranteed);
-    page.gauge("numax_module_quota_used", "Current use; for a quota per call or instance, the peak.");
+    page.gauge(
+        "numax_module_quota_used",
+        "Current use; for a quota per call or instance, the peak. Label: `quota`.",
+    );
     quotas(page, modules, |quota| quota.used);
-    page.counter("numax_module_quota_exceeded_total", "Times that a module reached a quota.");
+    page.counter("numax_module_quota_exceeded_total", "Times that a module reached a quota. Label: `quota`.");
     quotas(page, modules, |quota| Some(quota.exceeded));
 
-    page.counter("numax_http_requests_total", "Responses, by status class.");
+    page.counter("numax_http_requests_total", "Responses by status class, `1xx` to `5xx`. Label: `class`.");
     let responses =
         modules.iter().filter(|module| module.kind.iter().any(|kind| kind == "http")).flat_map(|module| {
             ["1xx", "2xx", "3xx", "4xx", "5xx"]
@@ -85,7 +94,10 @@ pub(super) fn tables(page: &mut Page, modules: &[ModuleFacts]) {
 }
 
 pub(super) fn meters(page: &mut Page, modules: &BTreeMap<String, ModuleMeters>) {
-    page.histogram("numax_sql_query_duration_seconds", "Time of one of the module's SQL queries.");
+    page.histogram(
+        "numax_sql_query_duration_seconds",
+        "Time of one of the module's queries; an operator's queries do not count.",
+    );
     for (name, queries) in modules.iter().filter_map(|(name, module)| Some((name, module.queries.as_ref()?)))
     {
         page.buckets(&[("module", name)], queries, Duration::from_secs(1));
@@ -97,13 +109,16 @@ pub(super) fn meters(page: &mut Page, modules: &BTreeMap<String, ModuleMeters>) 
     }
     page.gauge("numax_http_in_flight", "Requests in progress.")
         .by("module", modules.iter().filter_map(|(name, module)| Some((name, module.in_flight?))));
-    page.counter("numax_module_calls_total", "Host calls.");
+    page.counter("numax_module_calls_total", "Host calls. Label: `interface`.");
     for (name, module) in modules {
         for (interface, count) in &module.calls {
             page.sample(&[("module", name), ("interface", interface)], count);
         }
     }
-    page.counter("numax_module_traps_total", "Calls into the module that ended with a trap.");
+    page.counter(
+        "numax_module_traps_total",
+        "Calls into the module that ended with a trap. Label: `reason`.",
+    );
     for (name, module) in modules {
         for (reason, count) in &module.traps {
             page.sample(&[("module", name), ("reason", reason)], count);
@@ -131,13 +146,18 @@ fn locks(page: &mut Page, modules: &BTreeMap<String, ModuleMeters>) {
     for (name, locks) in each() {
         page.buckets(&[("module", name)], &locks.holds, Duration::from_secs(1));
     }
-    page.counter("numax_lock_calls_total", "Calls of lock and once.");
+    page.counter(
+        "numax_lock_calls_total",
+        "Calls of `lock` and `once`: `acquired` or `unavailable`. Label: `result`.",
+    );
     for (name, locks) in each() {
         for (result, count) in &locks.results {
             page.sample(&[("module", name), ("result", result)], count);
         }
     }
-    page.counter("numax_lock_failed_turns_total", "Turns that failed after they had taken a lock.");
+    let help = "Turns that failed with a lock: `unconfirmed` by a majority or taken over, or \
+                `interrupted` by a commit point. Label: `reason`.";
+    page.counter("numax_lock_failed_turns_total", help);
     for (name, locks) in each() {
         for (reason, count) in &locks.failures {
             page.sample(&[("module", name), ("reason", reason)], count);
