@@ -63,10 +63,10 @@ fn check_prerequisites(options: &Options) -> Result<()> {
         );
     }
     ensure!(Language::JavaScript.present(), "the site needs Node.js and npm; install them");
-    if options.run {
-        if let Some(why) = network::obstacle(&[CURL, ("chromium", "chromium")]) {
-            bail!("cannot run the tutorials: {why}; leave out --run to only build the site");
-        }
+    if options.run
+        && let Some(why) = network::obstacle(&[CURL, ("chromium", "chromium")])
+    {
+        bail!("cannot run the tutorials: {why}; leave out --run to only build the site");
     }
     Ok(())
 }

@@ -93,7 +93,7 @@ install() {
     if [ "$(command -v numax)" != "$prefix/bin/numax" ]; then
         printf '%s\n' "For your shell to find it, run this, and add it to your profile:" "    export PATH=\"$prefix/bin:\$PATH\"" ''
     fi
-    echo 'Now:  numax new shop --lang python    # or rust, go, js, ts'
+    echo 'Now:  numax new desks --template login    # numax new --help lists the other templates and languages'
 }
 
 is_our_nx() {

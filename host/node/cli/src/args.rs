@@ -47,6 +47,7 @@ use crate::target::TargetArgs;
     arg_required_else_help = true
 )]
 #[command(after_help = "Examples:\n  \
+    numax new desks --template login\n  \
     numax new shop --lang python && numax dev shop\n  \
     numax build shop && numax run shop/dist/shop.wasm\n\n\
     `numax help COMMAND` describes a command.\n\n\
@@ -107,6 +108,7 @@ pub(crate) enum Command {
     ///
     /// This needs no network. In an existing directory it adds the missing files and overwrites nothing.
     #[command(after_help = "Examples:\n  \
+        numax new desks --template login\n  \
         numax new shop --lang rust\n  \
         numax new jobs --lang python --template reactive")]
     New(NewArgs),
