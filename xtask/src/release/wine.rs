@@ -61,7 +61,7 @@ pub fn replicate(windows_program: &Path) -> Result<()> {
     let _invitation =
         lan.spawn(LINUX, &format!("numax ca invite --cluster shop --peer {}:9000", address(LINUX)))?;
     lan.run(WINDOWS, &lan.invitation(0)?.replacen("numax", &numax, 1))?;
-    let windows = lan.spawn(WINDOWS, &run)?;
+    let node = lan.spawn(WINDOWS, &run)?;
     shell::step("serve and replicate", || {
         lan.agree([LINUX, WINDOWS], 0)?;
         lan.visit(WINDOWS)?;
@@ -78,9 +78,9 @@ pub fn replicate(windows_program: &Path) -> Result<()> {
         // Without the Linux node, the count can come only from the datastore.
         drop(linux);
         lan.visit(WINDOWS)?;
-        drop(windows);
+        drop(node);
         lan.until("the end of the node", [WINDOWS], |host| Ok(lan.visits(host).is_err()))?;
-        let _windows = lan.spawn(WINDOWS, &run)?;
+        let _node = lan.spawn(WINDOWS, &run)?;
         lan.agree([WINDOWS], 3)?;
         lan.visit(WINDOWS)?;
         let _linux = lan.node(LINUX, "")?;
