@@ -2,6 +2,7 @@
 //!
 //! A version is recorded as active only after it has started, so a crash during a change brings back the old version.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::time::{Duration, Instant};
 
@@ -387,8 +388,18 @@ impl Change {
     }
 
     /// Refuses a release that needs voters, if this node or a linked peer has none, and one whose schema does not fit the rows.
-    pub(crate) async fn check_for_cluster(&self, upload: &Upload) -> Result<(), Problem> {
+    /// Also refuses one whose `variables` lack one that the module has now and still asks for.
+    pub(crate) async fn check_for_cluster(
+        &self,
+        upload: &Upload,
+        variables: &BTreeSet<String>,
+    ) -> Result<(), Problem> {
         let policy = validate::upload(self.name(), upload)?;
+        let active = self.record.active.clone();
+        let old = self.on_disk(move |store| Ok(active.and_then(|id| store.version(&id).ok()))).await?;
+        if let Some(old) = old {
+            compare::require_variables(&old.config, variables, &policy)?;
+        }
         let purpose = voters::purpose(&policy, || voters::imports_atomics(&upload.component));
         self.require_voters(purpose, self.modules.host().peers_without_voters().await)?;
         self.modules.check_schema(self.name(), &policy).await

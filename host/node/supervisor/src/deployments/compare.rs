@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use numax_api_types::Problem;
 use numax_config::ModuleConfig;
 use numax_policy::{Diff, Policy};
 
@@ -15,6 +16,26 @@ pub(super) fn versions(old: Option<ModuleConfig>, new: &ModuleConfig, new_policy
     let mut diff = Diff::between(&old_policy.unwrap_or_default(), new_policy);
     diff.changed.extend(env_changes(&old.as_ref().map(environment).unwrap_or_default(), &environment(new)));
     diff
+}
+
+/// Fails if a release drops a variable that its policy names. Its `--env` was probably forgotten, and checks need not notice that.
+pub(super) fn require_variables(
+    old: &ModuleConfig,
+    new: &BTreeSet<String>,
+    new_policy: &Policy,
+) -> Result<(), Problem> {
+    // A pattern such as `APP_*` also allows longer names, and does not say which variables the module needs.
+    let is_named = |name: &str| new_policy.env_allowed(name) && !new_policy.env_allowed(&format!("{name}*"));
+    let dropped: Vec<_> =
+        environment(old).into_keys().filter(|name| !new.contains(*name) && is_named(name)).collect();
+    if dropped.is_empty() {
+        return Ok(());
+    }
+    Err(Problem::conflict(format!(
+        "the release would lose variables that the module has now and its policy still names; add --env {}, \
+         or remove them from `env` in the policy",
+        dropped.join(" --env ")
+    )))
 }
 
 fn environment(config: &ModuleConfig) -> Environment<'_> {

@@ -60,7 +60,7 @@ impl Releases {
         let fetched = fetch(&attempt.replica, &attempt.release, content, files).await?;
         // A rollback must stay possible.
         if matches!(attempt.release.statement().action, Action::Release(_)) {
-            change.check_for_cluster(&fetched.upload).await?;
+            change.check_for_cluster(&fetched.upload, &content.variables).await?;
         }
         let stored = Files::of(&attempt.replica, name);
         let sends_first = !dry_run

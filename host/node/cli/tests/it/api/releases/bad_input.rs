@@ -101,6 +101,25 @@ fn a_node_that_cannot_follow_is_named_and_keeps_its_old_version() {
 }
 
 #[test]
+fn a_release_keeps_the_variables_that_its_policy_names() {
+    let site = site();
+    site.write("secrets/KEY", "value");
+    let nodes = [start(&site, "a", None, "--secrets-dir secrets")];
+    let write = |version: &str, env: &str| {
+        site.write_app(EMPTY, version);
+        site.write("app.policy.toml", policy("/*").replace("env = ['*']", &format!("env = [{env}]")));
+    };
+    write("1", "'KEY'");
+    site.numax(&format!("{DEPLOY} --env KEY")).expect(0, &[]);
+    write("2", "'KEY'");
+    site.numax(DEPLOY).expect(1, &["add --env KEY", "nothing was published"]);
+    assert_eq!(versions(&nodes), ["1"]);
+    write("2", "");
+    site.numax(DEPLOY).expect(0, &[]);
+    assert_eq!(versions(&nodes), ["2"]);
+}
+
+#[test]
 fn a_rollback_signs_only_what_a_key_of_the_users_choice_has_signed() {
     let site = Site::new();
     let ids = ["release.key", "other.key"]
