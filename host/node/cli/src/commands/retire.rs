@@ -122,7 +122,7 @@ fn report(node: &KnownNode, outcome: RetireOutcome) {
             print(&format!("{node} is retired; it was {state}, so it handed nothing over"));
             eprintln!(
                 "the cluster keeps the writes that it had received from {node}; any others are only on that node's disk\n\
-                 next: remove its address from the peers of the other nodes"
+                 next: unless a new node has its address, remove that from the peers of the other nodes"
             );
         }
     }
