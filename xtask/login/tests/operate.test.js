@@ -88,7 +88,7 @@ test('the checks pass for a user without a password, and a deletion removes the 
   assert.equal((await post('/delete-user', {}, cookie)).status, 200);
   assert.doesNotMatch(await numax('keys', 'sql:notes:', ...DATA), new RegExp(id));
   await checks();
-  const left = (await follow('erase', 'auth_verification', (script) => script.replace('USER_ID', id))).match(/auth:verification:\w+/g);
+  const left = (await follow('recover', 'auth_verification', (script) => script.replace('USER_ID', id))).match(/auth:verification:\w+/g);
   assert.equal(left.length, 2);
   for (const key of left) await numax('remove', key, ...DATA);
   assert.doesNotMatch(await numax('export', 'auth:', ...DATA), new RegExp(`${id}|ada@`));
