@@ -1,13 +1,15 @@
 // Headers as the one-call handler passes them: a line `name:value` for each.
 
-import { Headers, LINES, appendLine, isPlain } from './web/headers.js';
+import { Headers, LINES, isPlain } from './web/headers.js';
 
 /** @param {string} head */
 export function parseHead(head) {
   const headers = new Headers();
+  const lines = headers[LINES];
+  lines.isPlain = false;
   for (let start = 0, end; (end = head.indexOf('\n', start)) >= 0; start = end + 1) {
     const colon = head.indexOf(':', start);
-    appendLine(headers, head.slice(start, colon), head.slice(colon + 1, end));
+    lines.append(head.slice(start, colon), head.slice(colon + 1, end));
   }
   return headers;
 }
@@ -18,14 +20,13 @@ export function parseHead(head) {
  * @param {boolean} keepsLength whether to keep Content-Length
  */
 export function formatHead(headers, keepsLength) {
+  const lines = headers[LINES];
+  const { names, values } = lines;
   let head = '';
-  let isAscii = true;
-  headers[LINES].forEach((values, name) => {
-    if (name === 'content-length' && !keepsLength) return;
-    for (let i = 0; i < values.length; i++) {
-      head += `${name}:${values[i]}\n`;
-      isAscii &&= isPlain(values[i]);
-    }
-  });
-  return isAscii ? head : undefined;
+  for (let i = 0; i < names.length; i++) {
+    if (names[i] === 'content-length' && !keepsLength) continue;
+    if (!lines.isPlain && !isPlain(values[i])) return undefined;
+    head += `${names[i]}:${values[i]}\n`;
+  }
+  return head;
 }

@@ -14,7 +14,8 @@ import { Headers, LINES, appendLine } from './web/headers.js';
 const READ = 65536n;
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder('latin1');
+const decoder = new TextDecoder();
+const windows1252 = new TextDecoder('latin1');
 
 /**
  * Header values, which the web has as strings of one character for each byte. What the web calls latin1 differs from that
@@ -23,7 +24,10 @@ const decoder = new TextDecoder('latin1');
 export const latin1 = {
   /** @param {Bytes} bytes */
   decode(bytes) {
-    const text = decoder.decode(bytes);
+    // In UTF-8, a byte above 0x7f shortens the text or becomes U+FFFD. This test is much faster than the regular expression.
+    const ascii = decoder.decode(bytes);
+    if (ascii.length === bytes.length && !ascii.includes('\ufffd')) return ascii;
+    const text = windows1252.decode(bytes);
     return /[\u0100-\uffff]/.test(text) ? Array.from(bytes, (byte) => String.fromCharCode(byte)).join('') : text;
   },
   /** @param {string} text */
@@ -61,10 +65,10 @@ export function headersOf(message) {
 export function toFields(headers, length) {
   /** @type {[string, Uint8Array][]} */
   const lines = [];
-  headers[LINES].forEach((values, name) => {
-    if (length !== undefined && name === 'content-length') return;
-    for (let i = 0; i < values.length; i++) lines.push([name, latin1.encode(values[i])]);
-  });
+  const { names, values } = headers[LINES];
+  for (let i = 0; i < names.length; i++) {
+    if (length === undefined || names[i] !== 'content-length') lines.push([names[i], latin1.encode(values[i])]);
+  }
   if (typeof length === 'number') lines.push(['content-length', encoder.encode(`${length}`)]);
   try {
     return Fields.fromList(lines);

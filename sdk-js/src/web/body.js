@@ -24,7 +24,12 @@ const decoder = new TextDecoder();
  */
 export function extract(body, headers) {
   const content = Content.of(body);
-  if (content.type && !headers[LINES].has('content-type')) headers[LINES].set('content-type', [content.type]);
+  const lines = headers[LINES];
+  if (content.type && !lines.names.includes('content-type')) {
+    lines.append('content-type', content.type);
+    // The type of a Blob comes from the module, and has not been checked.
+    if (typeof body !== 'string') lines.isPlain = false;
+  }
   return content;
 }
 
@@ -44,11 +49,15 @@ export function fromState(type, state) {
 /** @param {Body<BodyState>} message */
 const take = (message) => message[STATE].content?.take() ?? '';
 
-/** @param {Body<BodyState>} message */
-async function readText(message) {
+/**
+ * A promise only if the content is not in memory, because the engine records a stack trace for each promise.
+ * @param {Body<BodyState>} message
+ * @returns {string | Promise<string>}
+ */
+function readText(message) {
   const taken = take(message);
   if (typeof taken === 'string') return (taken[0] === '\ufeff' ? taken.slice(1) : taken).toWellFormed();
-  return decoder.decode(taken instanceof Uint8Array ? taken : await readAll(taken));
+  return taken instanceof Uint8Array ? decoder.decode(taken) : readAll(taken).then((bytes) => decoder.decode(bytes));
 }
 
 /** @template {BodyState} State */
@@ -72,12 +81,13 @@ export class Body {
     return this[STATE].content?.used ?? false;
   }
 
-  text() {
+  async text() {
     return readText(this);
   }
 
   async json() {
-    return JSON.parse(await readText(this));
+    const text = readText(this);
+    return JSON.parse(typeof text === 'string' ? text : await text);
   }
 
   async bytes() {

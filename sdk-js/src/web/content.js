@@ -1,17 +1,13 @@
 // The content of a request or response. It stays a string, bytes or a Blob until someone asks for a stream, which is slow to make.
 
 import { encodeMultipart } from '../multipart.js';
-import { hiddenField } from './hidden-field.js';
+import { LazyStream, lazyOf } from './lazy-stream.js';
 import { blobChunks, disturbed, streamFrom } from './streams.js';
 
-/** @import { HiddenField } from './hidden-field.js' */
 /** @typedef {Uint8Array<ArrayBuffer>} Bytes */
 /** @typedef {string | Bytes | Blob} Source Never modified, so contents can share it. */
 
 const encoder = new TextEncoder();
-
-/** What a stream was made from. With it, `new Response(old.body, old)` keeps its length. @type {HiddenField<Source>} */
-const sources = hiddenField();
 
 /** @param {Uint8Array[]} parts */
 export function joined(parts) {
@@ -33,6 +29,23 @@ const copied = (source) => (typeof source === 'string' ? encoder.encode(source) 
 function* chunksOf(source) {
   if (source instanceof Blob) yield* blobChunks(source);
   else if (source.length > 0) yield copied(source);
+}
+
+/** @param {Source} source */
+const open = (source) => streamFrom(chunksOf(source));
+
+/** Whether a stream was read or cancelled. @param {ReadableStream} stream */
+function isDisturbed(stream) {
+  const lazy = lazyOf(stream);
+  if (!lazy) return disturbed.get(stream) === true;
+  return lazy.isTaken || (lazy.native !== undefined && disturbed.get(lazy.native) === true);
+}
+
+/** Whether `data` is a stream that is locked, read or cancelled. @param {Source | ReadableStream} data */
+function isSpent(data) {
+  const lazy = lazyOf(data);
+  if (lazy && !lazy.native) return lazy.isTaken;
+  return data instanceof ReadableStream && (data.locked || isDisturbed(data));
 }
 
 /** @param {AsyncIterable<string | Uint8Array>} chunks */
@@ -83,11 +96,11 @@ export class Content {
   }
 
   get used() {
-    return this.taken || (this.data instanceof ReadableStream && disturbed.get(this.data) === true);
+    return this.taken || (this.data instanceof ReadableStream && isDisturbed(this.data));
   }
 
   usable() {
-    if (this.taken || (this.data instanceof ReadableStream && (this.data.locked || disturbed.get(this.data)))) {
+    if (this.taken || isSpent(this.data)) {
       throw new TypeError('Body is unusable: it is locked, or has already been read. Call clone() first to read it twice');
     }
     return this;
@@ -96,13 +109,15 @@ export class Content {
   /** @returns {ReadableStream} */
   stream() {
     if (this.data instanceof ReadableStream) return this.data;
-    const stream = streamFrom(chunksOf(this.data));
-    sources.set(stream, this.data);
-    if (this.taken) stream.getReader();
-    return (this.data = stream);
+    const lazy = new LazyStream(this.data, open);
+    if (this.taken) lazy.take();
+    return (this.data = lazy.standIn());
   }
 
-  /** Uses the content up. The result is a stream only if the content is not in memory. */
+  /**
+   * Uses the content up. The result is a stream only if the content is not in memory.
+   * @returns {Source | ReadableStream}
+   */
   take() {
     if (typeof this.data === 'string' && !this.taken) {
       this.taken = true;
@@ -110,19 +125,14 @@ export class Content {
     }
     const { data } = this.usable();
     this.taken = true;
-    if (!(data instanceof ReadableStream)) return data;
-    const source = sources.get(data);
-    if (source === undefined) return data;
-    data.getReader();
-    disturbed.set(data, true);
-    return source;
+    return lazyOf(data)?.take() ?? data;
   }
 
   clone() {
     const { data } = this.usable();
     if (!(data instanceof ReadableStream)) return new Content(data);
-    const source = sources.get(data);
-    if (source !== undefined) return new Content(source);
+    const lazy = lazyOf(data);
+    if (lazy) return new Content(lazy.source);
     const [own, other] = data.tee();
     this.data = own;
     return new Content(other);

@@ -1,6 +1,7 @@
 // `Headers` of the Fetch standard. As on Node.js, no name is forbidden.
 
-/** @typedef {Map<string, string[]>} Lines The values of each header, by its name in lower case. */
+import { Lines } from './lines.js';
+
 /** @typedef {Headers | Iterable<Iterable<string>> | Record<string, string>} HeadersInit */
 
 export const LINES = Symbol('lines');
@@ -13,29 +14,40 @@ const PLAIN = /^[!-~][ -~]*$/;
 /** @type {(value: string) => boolean} */
 export const isPlain = (value) => PLAIN.test(value) && value[value.length - 1] !== ' ';
 
-/** Names that most requests or responses use, by their usual spellings. A look-up is faster than a check. */
-const COMMON = new Map(
+/** The values that most responses have. A search is faster than a regular expression. */
+const COMMON_VALUES = ['application/json', 'text/plain; charset=UTF-8', 'text/html; charset=UTF-8', '*'];
+
+/** Names that have passed the check, and their lower case. A look-up is faster than a check. */
+const knownNames = new Map(
   ['Accept', 'Authorization', 'Cache-Control', 'Content-Length', 'Content-Type', 'Cookie', 'Location', 'Origin', 'Set-Cookie', 'Vary']
     .flatMap((name) => [name, name.toLowerCase()])
     .map((name) => [name, name.toLowerCase()]),
 );
 
+/** An app spells out a few dozen short names. A proxy also sees those of its clients, which must not fill the memory. */
+const MAX_KNOWN_NAMES = 256;
+const MAX_KNOWN_LENGTH = 64;
+
 /** @param {string} name */
 function checkedName(name) {
-  const common = COMMON.get(name);
-  if (common) return common;
+  const known = knownNames.get(name);
+  if (known) return known;
   const text = `${name}`;
   if (!TOKEN.test(text)) throw new TypeError(`${JSON.stringify(text)} is an invalid header name`);
-  return text.toLowerCase();
+  const lower = text.toLowerCase();
+  if (knownNames.size < MAX_KNOWN_NAMES && text.length <= MAX_KNOWN_LENGTH) knownNames.set(text, lower);
+  return lower;
 }
 
 /**
+ * The value to add to `lines`. Clears their `isPlain` if the value needs more than the quick check.
+ * @param {Lines} lines
  * @param {string} name
  * @param {string} value
  */
-function checkedValue(name, value) {
+function checkedValue(lines, name, value) {
   const text = `${value}`;
-  if (isPlain(text)) return text;
+  if (COMMON_VALUES.includes(text) || isPlain(text)) return text;
   let [start, end] = [0, text.length];
   while (start < end && ' \t\r\n'.includes(text[start])) start++;
   while (start < end && ' \t\r\n'.includes(text[end - 1])) end--;
@@ -43,54 +55,88 @@ function checkedValue(name, value) {
   if (/[\r\n\u0100-\uffff]/.test(trimmed) || trimmed.includes('\0')) {
     throw new TypeError(`the header ${name} has a line break, a NUL or a character above U+00FF in its value`);
   }
+  lines.isPlain = false;
   return trimmed;
 }
 
 /**
- * Appends a line whose name and value are already checked.
+ * Appends a line that the host has checked. Its value can have any byte.
  * @param {Headers} headers
  * @param {string} name
  * @param {string} value
  */
 export function appendLine(headers, name, value) {
-  const values = headers[LINES].get(name);
-  if (values) values.push(value);
-  else headers[LINES].set(name, [value]);
+  const lines = headers[LINES];
+  lines.isPlain = false;
+  lines.append(name, value);
 }
 
-/** @type {(name: string, values: string[]) => string} */
-const combined = (name, values) => values.join(name === 'cookie' ? '; ' : ', ');
+/**
+ * As the standard requires, it keeps only an index, and so sees changes that are made during the iteration.
+ * @template T
+ */
+class HeadersIterator {
+  /**
+   * @param {Lines} lines
+   * @param {(pair: [string, string]) => T} select
+   */
+  constructor(lines, select) {
+    this.lines = lines;
+    this.select = select;
+    this.index = 0;
+  }
+
+  /** @returns {IteratorResult<T, undefined>} */
+  next() {
+    const pairs = this.lines.sorted();
+    return this.index < pairs.length ? { value: this.select(pairs[this.index++]), done: false } : { value: undefined, done: true };
+  }
+
+  [Symbol.iterator]() {
+    return this;
+  }
+}
+
+// Inherits the helpers of iterators, such as `map`. Node.js 20 has no global `Iterator`.
+Object.setPrototypeOf(HeadersIterator.prototype, Object.getPrototypeOf(Object.getPrototypeOf([].values())));
+
+/** @type {(pair: [string, string]) => [string, string]} */
+const copyPair = (pair) => [pair[0], pair[1]];
 
 export class Headers {
-  /** @type {Lines} */
-  [LINES] = new Map();
-
   /** @param {HeadersInit} [init] */
   constructor(init) {
+    if (init?.constructor === Headers) {
+      const { names, values, isPlain } = /** @type {Headers} */ (init)[LINES];
+      /** @type {Lines} */
+      this[LINES] = new Lines(names.slice(), values.slice(), isPlain);
+      return;
+    }
+    const lines = (this[LINES] = new Lines([], [], true));
     if (init === undefined) return;
     if (typeof init !== 'object' || init === null) throw new TypeError('headers must be an object or a list of pairs');
     if (!(Symbol.iterator in init)) {
       const names = Object.keys(init);
-      for (let i = 0; i < names.length; i++) appendLine(this, checkedName(names[i]), checkedValue(names[i], init[names[i]]));
-    } else if (init.constructor === Headers) {
-      init[LINES].forEach((values, name) => this[LINES].set(name, values.slice()));
+      for (let i = 0; i < names.length; i++) lines.append(checkedName(names[i]), checkedValue(lines, names[i], init[names[i]]));
     } else {
       for (const entry of init) {
         const pair = typeof entry === 'string' ? [] : [...entry];
         if (pair.length !== 2) throw new TypeError('each header must be a pair of a name and a value');
-        appendLine(this, checkedName(pair[0]), checkedValue(pair[0], pair[1]));
+        lines.append(checkedName(pair[0]), checkedValue(lines, pair[0], pair[1]));
       }
     }
   }
 
   /** @type {(name: string, value: string) => void} */
   append(name, value) {
-    appendLine(this, checkedName(name), checkedValue(name, value));
+    const lines = this[LINES];
+    lines.append(checkedName(name), checkedValue(lines, name, value));
   }
 
   /** @type {(name: string, value: string) => void} */
   set(name, value) {
-    this[LINES].set(checkedName(name), [checkedValue(name, value)]);
+    const lines = this[LINES];
+    lines.set(checkedName(name), checkedValue(lines, name, value));
   }
 
   /** @param {string} name */
@@ -100,35 +146,28 @@ export class Headers {
 
   /** @param {string} name */
   has(name) {
-    return this[LINES].has(checkedName(name));
+    return this[LINES].names.includes(checkedName(name));
   }
 
   /** @param {string} name */
   get(name) {
-    const key = checkedName(name);
-    const values = this[LINES].get(key);
-    return values ? combined(key, values) : null;
+    return this[LINES].get(checkedName(name));
   }
 
   getSetCookie() {
-    return this[LINES].get('set-cookie')?.slice() ?? [];
+    return this[LINES].setCookies();
   }
 
-  /** @returns {Generator<[string, string]>} */
-  *entries() {
-    for (const name of [...this[LINES].keys()].sort()) {
-      const values = this[LINES].get(name);
-      if (name === 'set-cookie') for (const value of this.getSetCookie()) yield [name, value];
-      else if (values) yield [name, combined(name, values)];
-    }
+  entries() {
+    return new HeadersIterator(this[LINES], copyPair);
   }
 
-  *keys() {
-    for (const [name] of this.entries()) yield name;
+  keys() {
+    return new HeadersIterator(this[LINES], (pair) => pair[0]);
   }
 
-  *values() {
-    for (const [, value] of this.entries()) yield value;
+  values() {
+    return new HeadersIterator(this[LINES], (pair) => pair[1]);
   }
 
   /**
@@ -136,7 +175,8 @@ export class Headers {
    * @param {unknown} [receiver]
    */
   forEach(callback, receiver) {
-    for (const [name, value] of this.entries()) callback.call(receiver, value, name, this);
+    const lines = this[LINES];
+    for (let i = 0, pair; (pair = lines.sorted()[i]); i++) callback.call(receiver, pair[1], pair[0], this);
   }
 
   [Symbol.iterator]() {

@@ -2,6 +2,7 @@
 
 import { hiddenField } from './hidden-field.js';
 import { define, expose } from './idl.js';
+import { acceptLazyStreams } from './lazy-stream.js';
 
 /** @import { HiddenField } from './hidden-field.js' */
 
@@ -122,6 +123,7 @@ class TextEncoderStream {
 
 export function installStreams() {
   trackDisturbance();
+  acceptLazyStreams();
   define(ReadableStream, { from: streamFrom });
   define(ReadableStream.prototype, { values, [Symbol.asyncIterator]: values });
   define(Blob.prototype, {
