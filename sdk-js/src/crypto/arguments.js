@@ -33,7 +33,7 @@ export const HASH_BYTES = { 'SHA-1': 20, 'SHA-256': 32, 'SHA-384': 48, 'SHA-512'
 const NAMES = Object.keys(ALGORITHMS);
 const HASHES = Object.keys(HASH_BYTES);
 
-/** The engine computes HMAC, and also has MD5. */
+/** HMAC uses the engine's digests, which include MD5. */
 const HMAC_HASHES = [...HASHES, 'MD5'];
 
 /** @param {string} name */

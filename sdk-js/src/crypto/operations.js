@@ -2,6 +2,7 @@
 
 import { HASH_BYTES, accessError, operationError, readBytes, readInteger, required } from './arguments.js';
 import { concat, fromHex, toHex } from './encoding.js';
+import { constantTimeEqual, hmac } from './hmac.js';
 import { callHost, randomBytes } from './host.js';
 import { stateOf } from './keys.js';
 import { checkCipher, checkDerivation, checkSignature, checkSize } from './limits.js';
@@ -11,15 +12,8 @@ import { checkCipher, checkDerivation, checkSignature, checkSize } from './limit
 const EMPTY = new Uint8Array(0);
 const AES_BLOCK = 16;
 
-/** The engine computes HMAC, through the wrappers of web/stable-bytes.js. It needs no host, so it also works at the top level. */
-const engine = {
-  importKey: crypto.subtle.importKey.bind(crypto.subtle),
-  sign: crypto.subtle.sign.bind(crypto.subtle),
-  verify: crypto.subtle.verify.bind(crypto.subtle),
-};
-
-/** @param {Material} key */
-const hmacKey = ({ bytes, algorithm }) => engine.importKey('raw', bytes, algorithm, false, ['sign', 'verify']);
+/** Every HMAC key has a hash. @param {Material} key */
+const hashOf = (key) => /** @type {string} */ (key.algorithm.hash?.name);
 
 /** @type {(operation: 'sign' | 'verify', params: Params, key: Material, data: Bytes) => { name: string, hash: string }} */
 function schemeOf(operation, params, key, data) {
@@ -28,17 +22,17 @@ function schemeOf(operation, params, key, data) {
   return { name: params.name, hash: params.name === 'ECDSA' ? required(params, 'hash') : key.algorithm.hash?.name };
 }
 
-/** @type {(params: Params, key: Material, data: Bytes) => Promise<Bytes>} */
-export async function sign(params, key, data) {
-  if (params.name === 'HMAC') return new Uint8Array(await engine.sign('HMAC', await hmacKey(key), data));
+/** @type {(params: Params, key: Material, data: Bytes) => Bytes | Promise<Bytes>} */
+export function sign(params, key, data) {
+  if (params.name === 'HMAC') return hmac(hashOf(key), key.bytes, data);
   const scheme = schemeOf('sign', params, key, data);
   return callHost('sign', scheme, key.bytes, data, params.name === 'RSA-PSS' ? randomBytes(HASH_BYTES[scheme.hash]) : EMPTY);
 }
 
-/** @type {(params: Params, key: Material, signature: Bytes, data: Bytes) => Promise<boolean>} */
-export async function verify(params, key, signature, data) {
+/** @type {(params: Params, key: Material, signature: Bytes, data: Bytes) => boolean | Promise<boolean>} */
+export function verify(params, key, signature, data) {
   if (params.name !== 'HMAC') return callHost('verify', schemeOf('verify', params, key, data), key.bytes, data, signature);
-  return engine.verify('HMAC', await hmacKey(key), signature, data);
+  return hmac(hashOf(key), key.bytes, data).then((expected) => constantTimeEqual(expected, signature));
 }
 
 /** @type {(direction: 'encrypt' | 'decrypt', params: Params, key: Material, data: Bytes) => Bytes} */
