@@ -6,13 +6,16 @@ import { bytes, string } from './values.js';
 /** @import { SqlValue } from './index.js' */
 /** @typedef {{ tag: 'null' | 'integer' | 'real' | 'text' | 'blob', val?: any }} Cell A value as the host has it. */
 
+/** @param {number} index */
+const parameterName = (index) => `parameter ${index + 1} of the query`;
+
 /** @type {(x: unknown, index: number) => Cell} */
 export function toCell(x, index) {
-  const what = `parameter ${index + 1} of the query`;
-  if (typeof x === 'string') return { tag: 'text', val: string(x, what) };
+  if (typeof x === 'string') return { tag: 'text', val: x.isWellFormed() ? x : string(x, parameterName(index)) };
   if (typeof x === 'number') return Number.isSafeInteger(x) ? { tag: 'integer', val: BigInt(x) } : { tag: 'real', val: x };
   if (typeof x === 'boolean') return { tag: 'integer', val: BigInt(x) };
   if (x === null) return { tag: 'null' };
+  const what = parameterName(index);
   if (typeof x === 'bigint') {
     if (BigInt.asIntN(64, x) !== x) throw new NumaxError('invalid', `${what} is ${x}; it must be between -2^63 and 2^63-1`);
     return { tag: 'integer', val: x };
@@ -37,8 +40,10 @@ const fromCell = ({ tag, val }) => (tag === 'integer' ? fromInteger(val) : (val 
  * @returns {string}
  */
 export function textOf(statement) {
-  if (!(Array.isArray(statement) && 'raw' in statement)) return string(statement, 'a statement');
-  return statement.map((part) => string(part, 'a part of the template')).join('?');
+  if (typeof statement === 'string' || !(Array.isArray(statement) && 'raw' in statement)) return string(statement, 'a statement');
+  let text = string(statement[0], 'a part of the template');
+  for (let i = 1; i < statement.length; i++) text += `?${string(statement[i], 'a part of the template')}`;
+  return text;
 }
 
 /** @type {(rows: Cell[][]) => SqlValue[][]} */

@@ -6,6 +6,8 @@
 /** What the rewritten code calls. The engine frees what `$realloc` has given out when an export returns. */
 const SUPPORT = `
 const SCRATCH_BYTES = 1024;
+// A guess that is too small stays allocated until the call returns.
+const MAX_GUESSED_BYTES = 128 << 10;
 const largeArguments = [];
 let heapBuffer, heap, words, scratchStart = 0, scratchNext = 0, scratchEnd = 0, loweredLength = 0;
 
@@ -52,9 +54,20 @@ function lowerString(text) {
   if (typeof text !== 'string') throw new TypeError('expected a string, received [' + typeof text + ']');
   // A UTF-16 unit takes up to three bytes.
   const pointer = scratchNext, room = text.length * 3;
-  if (pointer + room > scratchEnd) return lowerBytes(TEXT_ENCODER_UTF8.encode(text));
+  if (pointer + room > scratchEnd) return lowerLongString(text);
   loweredLength = room && TEXT_ENCODER_UTF8.encodeInto(text, new Uint8Array(heapBuffer, pointer, room)).written;
   scratchNext += (loweredLength + 7) & ~7;
+  return pointer;
+}
+
+// Most text is nearly all ASCII. It is encoded in place, which saves a pass to measure it, a buffer and a copy.
+function lowerLongString(text) {
+  const room = text.length + (text.length >>> 3);
+  if (room > MAX_GUESSED_BYTES) return lowerBytes(TEXT_ENCODER_UTF8.encode(text));
+  const pointer = allocateArgument(room);
+  const { read, written } = TEXT_ENCODER_UTF8.encodeInto(text, new Uint8Array(heapBuffer, pointer, room));
+  if (read < text.length) return lowerBytes(TEXT_ENCODER_UTF8.encode(text));
+  loweredLength = written;
   return pointer;
 }
 
