@@ -72,7 +72,8 @@ class Locks(unittest.TestCase):
     def test_a_commit_point_under_a_lock_stops_the_guest(self) -> None:
         steps: list[Callable[[Request], object]] = [
             lambda _: time.sleep(0.001),
-            lambda _: asyncio.run(asyncio.sleep(0.001)),
+            # The event loop does not wait for a timer that is already due.
+            lambda _: asyncio.run(asyncio.sleep(0.5)),
             lambda _: numax.fetch("http://localhost/"),
             lambda _: claims.claim("name", "ada"),
             lambda request: request.text(),
