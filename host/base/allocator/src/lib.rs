@@ -14,6 +14,7 @@ const LARGE_MACHINE: u64 = 4 << 30;
 
 // SAFETY: these are the signatures of mimalloc.h. The functions marked safe accept any number.
 unsafe extern "C" {
+    safe fn mi_malloc(size: usize) -> *mut u8;
     fn mi_malloc_aligned(size: usize, alignment: usize) -> *mut u8;
     fn mi_zalloc_aligned(size: usize, alignment: usize) -> *mut u8;
     fn mi_realloc_aligned(block: *mut u8, size: usize, alignment: usize) -> *mut u8;
@@ -33,6 +34,10 @@ pub struct Allocator;
 unsafe impl GlobalAlloc for Allocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        // Every block has the alignment of a word, and this function is faster.
+        if layout.align() <= align_of::<usize>() {
+            return mi_malloc(layout.size());
+        }
         // SAFETY: the alignment of a layout is a power of two.
         unsafe { mi_malloc_aligned(layout.size(), layout.align()) }
     }
