@@ -1,4 +1,4 @@
-// @numax/client, Apache-2.0. Generated from sdk-js/client/src (5009a057c86171fb). Do not edit.
+// @numax/client, Apache-2.0. Generated from sdk-js/client/src (53dba2a641fc5316). Do not edit.
 /** Opens the app's store in this browser, and starts to send the requests that wait there. It needs no network. */
 export declare function connect(options: Options): Promise<Client>;
 /** Sends a request once, without a client, for example to sign in. A failure of the network gives the status 0. */

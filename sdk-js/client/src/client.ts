@@ -2,7 +2,7 @@
 
 import type { Change, Client, Feed, Options, Outbox, Reply, Sent } from './api.ts';
 import { type FeedContext, LiveFeed } from './feed.ts';
-import { type Attempt, type Outgoing, absolute, attempt, isCrossOrigin, prepare, required } from './http.ts';
+import { type Attempt, type Outgoing, absolute, attempt, prepare, required } from './http.ts';
 import { randomId } from './id.ts';
 import { createOutbox } from './outbox.ts';
 import { Sender, confirmed } from './sender.ts';
@@ -13,8 +13,6 @@ const MAX_REQUESTS = 10_000;
 const MAX_BODY_BYTES = 1 << 20;
 /** A page that puts search text into a feed's URL would otherwise fill the store. */
 const MAX_STORED_FEEDS = 100;
-/** A node waits this long for a batch, so one that responds sooner has had it. */
-const NODE_PATIENCE_MS = 1000;
 
 /** A message to the other clients with the same name. */
 interface Broadcast {
@@ -116,11 +114,7 @@ export class BrowserClient implements Client {
     if (!this.#isActive) return { ok: false, status: 401, text: 'You are signed out.' };
     const id = randomId();
     let after = await this.#writes.lastBatch().catch(() => undefined);
-    // A page of another origin could not read the node's refusal.
-    const canRequire = !isCrossOrigin(outgoing.url);
-    const start = performance.now();
-    let result = await this.#attempt(outgoing, id, canRequire ? required(after) : after);
-    if (!canRequire && performance.now() - start >= NODE_PATIENCE_MS) after = undefined;
+    let result = await this.#attempt(outgoing, id, required(after));
     if (result.lacks === 'batch') {
       // The request runs anyway, but its batch then cannot stand for the outbox's writes.
       after = undefined;

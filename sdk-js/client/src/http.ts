@@ -19,8 +19,8 @@ export interface Attempt {
   batch?: string;
   /** The time that `Retry-After` names. */
   retryAt?: number;
-  /** What the node has lacked, if it has responded without calling a module. */
-  lacks?: 'batch' | 'module';
+  /** `batch` or `module`, if the node has responded without calling a module because it lacks that. */
+  lacks?: string;
 }
 
 export const noReply = (text: string): Reply => ({ ok: false, status: 0, text });
@@ -30,8 +30,6 @@ export const UNREACHABLE = 'The server did not respond.';
 export const required = (batch?: string): string | undefined => batch && `${batch};required`;
 
 export const absolute = (url: string): string => new URL(url, globalThis.document?.baseURI ?? location.href).href;
-
-export const isCrossOrigin = (url: string): boolean => new URL(url).origin !== location.origin;
 
 /** Throws for what `fetch` would refuse in every attempt. */
 export function prepare(method: string, url: string, body: unknown): Outgoing {
@@ -56,13 +54,6 @@ function isForeign(response: Response): boolean {
   return response.type === 'opaqueredirect' || (hasType(response, 'html') && !response.headers.has('numax-batch'));
 }
 
-/** Only the text tells a node's refusal from the response of a module that may not write, which has no `numax-batch` either. */
-function findLack({ status, text }: Reply): Attempt['lacks'] {
-  if (status === 503 && text.startsWith('this node lacks an earlier write')) return 'batch';
-  if (status === 404 && text.startsWith('no module has this path')) return 'module';
-  return undefined;
-}
-
 export async function attempt(outgoing: Outgoing, init: RequestInit = {}): Promise<Attempt> {
   const { method, url, body, type } = outgoing;
   const headers = new Headers(init.headers);
@@ -81,7 +72,7 @@ export async function attempt(outgoing: Outgoing, init: RequestInit = {}): Promi
     const reply: Reply = { ok, status, text };
     if (hasType(response, 'json')) reply.json = parseJson(text);
     const batch = response.headers.get('numax-batch') ?? undefined;
-    return { reply, retryAt, batch, lacks: batch ? undefined : findLack(reply) };
+    return { reply, retryAt, batch, lacks: response.headers.get('numax-refused') ?? undefined };
   } catch {
     return { reply: noReply(UNREACHABLE) };
   }

@@ -1,16 +1,11 @@
 // Sends the waiting requests in order. Every tab has a sender, and a Web Lock lets one of them make an attempt at a time.
 
 import { backoff } from './backoff.ts';
-import { type Attempt, type Outgoing, UNREACHABLE, isCrossOrigin, isReachable, noReply, required } from './http.ts';
+import { type Attempt, type Outgoing, UNREACHABLE, isReachable, noReply, required } from './http.ts';
 import type { Write, Writes } from './writes.ts';
 
 /** A wrong `Retry-After` or a corrected clock must not stop the outbox for days. */
 const MAX_RETRY_AFTER_MS = 3_600_000;
-/**
- * A repeat that writes nothing does not name the batch of the attempt that did, so a feed can answer too early.
- * Its changes stay for this long, which covers replication after the first attempt's node has failed.
- */
-const REPEAT_SHOWN_MS = 5000;
 
 export interface SenderContext {
   lock: string;
@@ -30,11 +25,6 @@ export function confirmed(write: Pick<Write, 'id' | 'changes'>, { reply, batch }
   const changes = batch ? write.changes : [];
   const status = { ok: true, status: reply.status, text: '' };
   return { id: write.id, method: '', url: '', attempts: 0, state: 'confirmed', confirmedAt: Date.now(), reply: status, changes, batch };
-}
-
-/** A node's own refusal has no CORS headers, so a page of another origin sees it as a failure of the network. */
-async function mayHideRefusal({ url }: Write, { reply }: Attempt): Promise<boolean> {
-  return reply.status === 0 && isCrossOrigin(url) && isReachable(url);
 }
 
 export class Sender {
@@ -119,20 +109,20 @@ export class Sender {
     if (!isActive()) return undefined;
     const since = this.#failedAt ?? Date.now();
     const result = await attempt(write, write.id, required(batch));
-    if (batch && (result.lacks === 'batch' || (await mayHideRefusal(write, result)))) await writes.countMissing([batch], since);
+    if (batch && result.lacks === 'batch') await writes.countMissing([batch], since);
     // These responses say that the attempt had no effect.
     if (result.lacks === 'batch' || [401, 429].includes(result.reply.status)) write = { ...write, sentAt };
-    return this.#record(write, result, sentAt !== undefined);
+    return this.#record(write, result);
   }
 
-  async #record(write: Write, result: Attempt, isRepeat: boolean): Promise<number> {
+  async #record(write: Write, result: Attempt): Promise<number> {
     const { reply } = result;
     const isRefused = reply.status >= 400 && reply.status < 500 && ![401, 407, 408, 425, 429].includes(reply.status);
     if (result.lacks || (!reply.ok && !isRefused)) return this.#retry(write, result);
     this.#failures = 0;
     this.#failedAt = undefined;
     const finished: Write = reply.ok
-      ? { ...confirmed(write, result), order: write.order, shownUntil: isRepeat ? Date.now() + REPEAT_SHOWN_MS : undefined }
+      ? { ...confirmed(write, result), order: write.order }
       : { ...write, state: 'rejected', attempts: write.attempts + 1, reply };
     await this.#context.writes.update(finished, reply);
     return 0;

@@ -20,7 +20,7 @@ interface Identity {
 type View = Pick<Snapshot, 'rows' | 'results' | 'values' | 'waiting'>;
 
 export const isIncluded = (mirror: Mirror, write: Write): boolean =>
-  write.state === 'confirmed' && Date.now() >= (write.shownUntil ?? 0) && (!write.batch || mirror.included.has(write.batch));
+  write.state === 'confirmed' && (!write.batch || mirror.included.has(write.batch));
 
 export function view(feed: string, mirror: Mirror, writes: Write[]): View {
   const edits = writes

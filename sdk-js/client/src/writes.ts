@@ -31,8 +31,6 @@ export interface Write extends QueuedRequest, Outgoing {
   retryAt?: number;
   confirmedAt?: number;
   batch?: string;
-  /** The changes are shown until this time, even if a feed includes the batch. */
-  shownUntil?: number;
   /** For how long nodes have been seen to lack the batch, and when that was last counted. */
   missedMs?: number;
   missedAt?: number;
@@ -80,7 +78,6 @@ export class Writes {
     const stored: Write[] = await this.database.run('writes', 'readonly', (store) => store.getAll());
     this.#byOrder = new Map(stored.map((write) => [write.order, write]));
     this.#sorted = undefined;
-    for (const write of stored) this.#notifyAtEnd(write);
     this.changed.emit();
   }
 
@@ -248,19 +245,8 @@ export class Writes {
     if (write) this.#byOrder.set(order, write);
     else this.#byOrder.delete(order);
     this.#sorted = undefined;
-    this.#notifyAtEnd(write);
     this.changed.emit();
     if (reply) this.#resolve(id, reply);
-  }
-
-  #notifyAtEnd(write?: Write): void {
-    const remaining = (write?.shownUntil ?? 0) - Date.now();
-    if (remaining <= 0) return;
-    setTimeout(() => {
-      this.changed.emit();
-      // A timer can fire before the clock shows its time.
-      this.#notifyAtEnd(write);
-    }, Math.min(remaining, DAY_MS));
   }
 
   #resolve(id: string, reply: Reply): void {

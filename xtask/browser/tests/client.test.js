@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Balancer } from './balancer.js';
 import { keepKilling, launchBrowser, load, openProfile, sql, startCluster } from './client-setup.js';
 import { Process, freePort, withLogs } from './nodes.js';
@@ -275,7 +276,6 @@ scenario('a row stays when its repeat writes nothing and the feed lacks the firs
   const [a, b] = cluster.urls;
   let answers = 0;
   s.tab.on('websocket', (socket) => socket.on('framereceived', ({ payload }) => (answers += payload.includes('"includes"'))));
-  await s.context.clock.setFixedTime(Date.now());
   s.balancer.route([b]);
   await load(s.tab, s.user);
   await shows(s.tab, STATE, 'live');
@@ -284,7 +284,8 @@ scenario('a row stays when its repeat writes nothing and the feed lacks the firs
     s.balancer.responsesToLose = 1;
     const insert = "INSERT INTO notes VALUES ('repeat', 'a', 'a', 0) ON CONFLICT DO NOTHING";
     await confirm(s.tab, `client.send('POST', '/sql', [["${insert}"]], [notes.put({ id: 'a' })])`);
-    await eventually(() => assert.equal(answers, 1));
+    await sleep(500);
+    assert.deepEqual([answers, await s.tab.evaluate(IDS)], [0, ['a']]);
   });
   await shows(s.tab, COUNT, 1);
   await assertNoRowVanished(s.tab);

@@ -99,6 +99,8 @@ pub enum Event {
     EnableCopies,
     /// Starts waits. Each ends with one [`Effect::Copied`].
     AwaitCopies(Vec<CopyRequest>),
+    /// The sync of these batches has begun, and they may be pushed. [`Event::Applied`] follows if it succeeds.
+    Syncing(Vec<(Dot, Bytes)>),
     /// Batches were applied here for the first time, in this order, and may be sent. For those of an [`Ask::Ingest`] this
     /// comes before its answer.
     Applied(Vec<(Dot, Bytes)>),

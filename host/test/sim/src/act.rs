@@ -434,6 +434,13 @@ impl World<'_> {
         if !leaving.is_empty() {
             self.step(node, Event::Applied(leaving));
         }
+        self.inspect_leaving(node, &effects.syncing);
+        let syncing =
+            effects.syncing.iter().filter_map(|applied| Some((applied.dot?, applied.bytes.clone())));
+        let syncing: Vec<_> = syncing.collect();
+        if !syncing.is_empty() {
+            self.step(node, Event::Syncing(syncing));
+        }
     }
 
     /// Starts a datastore's task that is due.

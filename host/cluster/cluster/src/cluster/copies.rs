@@ -7,7 +7,7 @@ use super::Cluster;
 use crate::Planted;
 use crate::event::{CopyRequest, Effect, LinkId, Millis};
 use crate::link::Link;
-use numax_crdt::{CopyCount, NodeId, VersionVector};
+use numax_crdt::{CopyCount, NodeId, Origin, VersionVector};
 use numax_wire::Message;
 use std::collections::BTreeSet;
 
@@ -109,11 +109,12 @@ impl Cluster {
     fn request_receipt(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
         let Some(copy) = self.links.get_mut(&link).map(|state| &mut state.copy) else { return };
         let lacking = || self.copies.awaited.iter().filter(|(origin, seq)| copy.stored.get(origin) < *seq);
-        if lacking().all(|(origin, seq)| copy.requested.get(origin) >= seq.min(self.own.get(origin))) {
+        let sent = |origin: &Origin| self.own.get(origin).max(self.pushed_ahead.get(origin));
+        if lacking().all(|(origin, seq)| copy.requested.get(origin) >= seq.min(sent(origin))) {
             return;
         }
         // Asking for the latest batches lets one request serve a whole group of commits.
-        let batches: VersionVector = lacking().map(|(origin, _)| (*origin, self.own.get(origin))).collect();
+        let batches: VersionVector = lacking().map(|(origin, _)| (*origin, sent(origin))).collect();
         copy.requested.clone_from(&batches);
         let message = Message::WantReceipt { batches, synced: self.config.synced_copies };
         fx.push(Effect::Send { link, message });
@@ -159,7 +160,11 @@ impl Cluster {
 
     fn finish_waits(&mut self, fx: &mut Vec<Effect>) {
         let mut waiting = std::mem::take(&mut self.copies.waiting);
-        waiting.retain(|(began, request)| {
+        waiting.retain_mut(|(began, request)| {
+            // The time of this node's own sync does not count against its peers.
+            if !self.own.covers_vector(&request.batches) {
+                *began = self.now;
+            }
             let copies = self.count_copies(&request.batches);
             let is_confirmed = copies >= request.copies.enough();
             let is_late = !is_confirmed && self.now.since(*began) >= request.timeout_ms;

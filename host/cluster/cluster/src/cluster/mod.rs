@@ -88,6 +88,8 @@ pub struct Cluster {
     received: VersionVector,
     /// Batches that came in bulk. They are not pushed on, unless awaited: neighbours have them, or are pulling them too.
     caught_up: VersionVector,
+    /// This node's batches that were pushed before their sync ended.
+    pushed_ahead: VersionVector,
     routes: Routes,
     recent: Recent,
     missing: Missing,
@@ -147,6 +149,7 @@ impl Cluster {
             next_tick: Millis::NEVER,
             received: VersionVector::default(),
             caught_up: VersionVector::default(),
+            pushed_ahead: VersionVector::default(),
             routes: Routes::default(),
             recent: Recent::default(),
             missing: Missing::default(),
@@ -206,6 +209,10 @@ impl Cluster {
             Event::WantAck(batch) => self.want_ack(batch, fx),
             Event::EnableCopies => self.enable_copies(fx),
             Event::AwaitCopies(requests) => self.await_copies(requests, fx),
+            Event::Syncing(batches) => {
+                self.push_ahead(batches, fx);
+                self.request_receipts(fx);
+            }
             Event::Applied(batches) => {
                 let runs = batches.chunk_by(|(a, _), (b, _)| a.origin == b.origin);
                 let lasts = runs.filter_map(<[_]>::last);
@@ -214,9 +221,10 @@ impl Cluster {
                     self.meter.applies(self.now);
                 }
                 self.push(&batches, fx);
+                self.forget_pushed_ahead();
                 lasts.for_each(|(dot, _)| self.acknowledge_progress(dot.origin, fx));
                 self.request_receipts(fx);
-                self.prepare_receipts(fx);
+                self.prepare_receipts(|origin| batches.iter().any(|(dot, _)| dot.origin == *origin), fx);
             }
             Event::Told { request, outcome } => self.told(request, outcome, fx),
             Event::Timer => self.timer(fx),

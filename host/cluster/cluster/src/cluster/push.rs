@@ -51,13 +51,27 @@ impl Cluster {
         }
     }
 
+    /// Pushes batches whose sync has begun, so that the peers' syncs overlap this node's.
+    pub(super) fn push_ahead(&mut self, mut batches: Vec<(Dot, Bytes)>, fx: &mut Vec<Effect>) {
+        // The sync may have ended before the protocol has heard of its beginning.
+        batches.retain(|(dot, _)| dot.origin.node == self.identity.node && !self.own.covers(*dot));
+        self.push(&batches, fx);
+        batches.iter().for_each(|(dot, _)| self.pushed_ahead.set_max(dot.origin, dot.seq));
+    }
+
+    pub(super) fn forget_pushed_ahead(&mut self) {
+        if self.own.covers_vector(&self.pushed_ahead) {
+            self.pushed_ahead = VersionVector::new();
+        }
+    }
+
     /// Sends batches that were just applied down their writers' trees.
     pub(super) fn push(&mut self, batches: &[(Dot, Bytes)], fx: &mut Vec<Effect>) {
         let mut chosen: BTreeMap<LinkId, Vec<&(Dot, Bytes)>> = BTreeMap::new();
         // Of what came in bulk only the batch that children are asked for: it shows them the gap, which they would take for a full link.
         for batch @ (dot, _) in batches {
             let is_awaited = || self.awaited.get(&dot.origin).is_some_and(|it| it.seq == dot.seq);
-            if !self.caught_up.covers(*dot) || is_awaited() {
+            if !self.pushed_ahead.covers(*dot) && (!self.caught_up.covers(*dot) || is_awaited()) {
                 self.choose_children(*dot, |child| chosen.entry(child).or_default().push(batch));
             }
         }

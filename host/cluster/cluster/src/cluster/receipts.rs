@@ -5,7 +5,7 @@
 use super::Cluster;
 use crate::Planted;
 use crate::event::{Effect, LinkId};
-use numax_crdt::{Read, VersionVector};
+use numax_crdt::{Origin, Read, VersionVector};
 use numax_wire::Message;
 
 impl Cluster {
@@ -23,13 +23,16 @@ impl Cluster {
         if !batches.is_empty() {
             owed.wanted = batches;
         }
-        self.prepare_receipts(fx);
+        owed.is_due |= owed.has_progress(&self.own);
+        self.read_due_receipts(fx);
     }
 
-    /// Asks the datastore on behalf of each peer that can be told something new.
-    pub(super) fn prepare_receipts(&mut self, fx: &mut Vec<Effect>) {
+    /// Asks the datastore on behalf of each peer that can be told something new about the origins whose batches were just applied.
+    /// Those of other origins may still wait for their sync.
+    pub(super) fn prepare_receipts(&mut self, is_applied: impl Fn(&Origin) -> bool, fx: &mut Vec<Effect>) {
         for owed in self.links.values_mut().map(|link| &mut link.owed_receipt) {
-            owed.is_due |= owed.has_progress(&self.own);
+            owed.is_due |=
+                owed.has_progress(&self.own) && owed.wanted.iter().any(|(origin, _)| is_applied(origin));
         }
         self.read_due_receipts(fx);
     }

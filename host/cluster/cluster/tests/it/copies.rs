@@ -110,6 +110,30 @@ fn auto_waits_for_a_new_link_and_not_for_a_full_or_lost_peer() {
 }
 
 #[test]
+fn a_batch_is_pushed_once_and_its_receipt_is_requested_when_its_sync_begins() {
+    let mut node = pair();
+    assert_eq!(sent(&node.step(wait_for(2, CopyCount::Auto))), [(2, &request(1))]);
+    let second = [batch(1, 2, 5)];
+    let pushes =
+        |effects: &[Effect]| sent(effects).iter().filter(|(_, it)| matches!(it, Message::Push(_))).count();
+    let effects = node.step(Event::Syncing(second.to_vec()));
+    assert_eq!(pushes(&effects), 1);
+    assert!(sent(&effects).contains(&(2, &request(2))));
+    assert_eq!(node.frame(2, receipt(2, true)), [copied(2, 2)]);
+    assert_eq!(pushes(&node.apply(&second)), 0);
+    assert_eq!(pushes(&node.step(Event::Syncing(second.to_vec()))), 0);
+}
+
+#[test]
+fn a_slow_local_sync_does_not_use_up_the_time_of_the_peers() {
+    let mut node = pair();
+    node.step(wait_for(2, CopyCount::Auto));
+    assert!(!node.pass(1_500).contains(&copied(2, 1)));
+    node.write(1, 5);
+    assert_eq!(node.frame(2, receipt(2, true)), [copied(2, 2)]);
+}
+
+#[test]
 fn auto_skips_a_peer_from_its_missed_deadline_until_it_has_caught_up() {
     let mut node = pair();
     node.pass(70);

@@ -3,7 +3,8 @@
 //! **Output of guests** waits until everything that they may have seen is durable ([`Core::committed`]): under
 //! `fsync` that is a sync later.
 //!
-//! **Batches** may be sent before they are synced: if this node loses them, peers send them back. Nobody can send
+//! **Batches** may be sent before they are synced: if this node loses them, peers send them back. Under `fsync` they are pushed when
+//! their sync begins, and everything else learns of them when it has ended. Nobody can send
 //! back node-local values. So from the first unsynced record with some on, batches wait for a sync. Otherwise a power
 //! cut could leave half a turn.
 //!
@@ -27,7 +28,20 @@ impl Core {
     /// The log position up to which batches may leave for other nodes.
     pub fn leaves(&self) -> u64 {
         // What a failed sync left in the file may not be there after a restart.
-        let end = if self.log.broken().is_some() { self.log.synced() } else { self.committed() };
+        self.before_local_writes(if self.log.broken().is_some() {
+            self.log.synced()
+        } else {
+            self.committed()
+        })
+    }
+
+    /// The log position up to which batches may be pushed to peers while a sync runs.
+    pub(super) fn pushable(&self) -> u64 {
+        self.before_local_writes(self.log.end())
+    }
+
+    /// This position, or that of the first unsynced node-local writes before it.
+    fn before_local_writes(&self, end: u64) -> u64 {
         match self.local_since {
             // What is synced leaves: with local writes that never pause, no sync covers the last of them.
             Some((begin, _)) if !self.config.has_bug(Planted::EarlyLeave) => {

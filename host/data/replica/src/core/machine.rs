@@ -118,6 +118,8 @@ pub struct Effects {
     pub applied: Vec<Arc<Applied>>,
     /// What may leave this node from now on, in the same order.
     pub leaving: Vec<Arc<Applied>>,
+    /// What may be pushed to peers ahead of that, because its sync begins. It comes again in `leaving` if the sync succeeds.
+    pub syncing: Vec<Arc<Applied>>,
     /// Give [`Event::Begin`] at these times.
     pub times: Vec<(Task, u64)>,
     /// Run this and hand back what comes of it.
@@ -282,6 +284,10 @@ impl Machine {
         self.core.note_crowding();
         self.plan(now, &mut effects);
         effects.leaving = self.leaving();
+        if matches!(effects.job, Some(Job::Sync(_))) {
+            let pushable = self.core.pushable();
+            effects.syncing = self.leaving.iter().take_while(|it| it.position <= pushable).cloned().collect();
+        }
         effects
     }
 

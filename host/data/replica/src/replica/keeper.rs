@@ -37,6 +37,9 @@ impl Inner {
         let mut effects = machine.step(self.now(), event);
         // Before others take a step, so that notices keep the order of the log.
         self.publish(&machine.core, std::mem::take(&mut effects.leaving));
+        if !effects.syncing.is_empty() {
+            self.syncing.send_replace(std::mem::take(&mut effects.syncing));
+        }
         drop(machine);
         effects.times.drain(..).for_each(|(task, at)| self.plan(task, Some(at)));
         if is_task {
@@ -133,6 +136,10 @@ pub(super) fn run(inner: &Arc<Inner>, job: Option<Job>) -> Option<Result<Told, S
             let done = job.run();
             if matches!(done, Done::Sync(_)) {
                 inner.meters.log_sync.record(began.elapsed());
+                inner.syncing.send_if_modified(|batches| {
+                    batches.clear();
+                    false
+                });
             }
             let effects = inner.step(Event::Done(done));
             effects.told.or_else(|| run(inner, effects.job))

@@ -11,6 +11,7 @@ mod committer;
 pub(crate) mod files;
 mod follow;
 mod handover;
+mod heads;
 mod hold;
 mod keeper;
 mod meters;
@@ -92,6 +93,7 @@ struct Inner {
     clocks: Mutex<(Clocks, u64)>,
     durable: watch::Sender<Durable>,
     applied: broadcast::Sender<Arc<Applied>>,
+    syncing: watch::Sender<Vec<Arc<Applied>>>,
     recent: Arc<recent::RecentChanges>,
     /// The threads that make a checkpoint or reclaim disk space, now and then.
     long_jobs: Mutex<Vec<JoinHandle<()>>>,
@@ -171,6 +173,7 @@ impl Replica {
             folds,
             durable: watch::Sender::new(durable),
             applied: broadcast::Sender::new(config.notice_capacity.max(1)),
+            syncing: watch::Sender::default(),
             recent: Arc::new(recent::RecentChanges::new()),
             long_jobs: Mutex::default(),
             session: Mutex::default(),
@@ -403,6 +406,11 @@ impl Replica {
     /// A receiver that falls too far behind is told how many notices it lost.
     pub fn applied(&self) -> broadcast::Receiver<Arc<Applied>> {
         self.inner.applied.subscribe()
+    }
+
+    /// The batches that may be pushed to peers while their sync runs. [`Replica::applied`] has sent all that come before them.
+    pub fn syncing(&self) -> watch::Receiver<Vec<Arc<Applied>>> {
+        self.inner.syncing.subscribe()
     }
 
     /// Waits until [`Replica::applied`] has sent the notices of all batches that [`Replica::durable`] has reported. Blocks.

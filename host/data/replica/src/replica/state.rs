@@ -84,12 +84,6 @@ impl Replica {
         self.inner.machine.lock().core.transfer_state()
     }
 
-    /// See [`Core::heads`](crate::Core::heads). None if the async runtime is shutting down.
-    pub async fn heads(&self) -> Option<numax_crdt::VersionVector> {
-        let inner = self.inner.clone();
-        tokio::task::spawn_blocking(move || inner.machine.lock().core.heads()).await.ok()
-    }
-
     /// Does what the protocol asks for.
     ///
     /// # Errors

@@ -31,7 +31,7 @@ pub struct CopiesConfig {
 /// A wait for copies, on its way to the cluster's task.
 #[derive(Debug)]
 pub struct CopyWait {
-    /// The batches, which are already durable here.
+    /// The batches. This node counts as a copy, so the caller must also wait until they are durable here.
     pub batches: VersionVector,
     /// Nodes that must store them.
     pub copies: CopyCount,
@@ -166,7 +166,7 @@ impl Copies {
         Ok(())
     }
 
-    /// Waits for the copies of batches that are durable here. Returns how many nodes store them, up to `wanted`.
+    /// Waits for the copies of batches that this node has. Returns how many nodes store them, up to `wanted`.
     ///
     /// # Errors
     /// Too few nodes have confirmed them in time, and the node is set to refuse.

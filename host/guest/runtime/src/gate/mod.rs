@@ -19,7 +19,7 @@ pub use copies::wait_for_copies;
 pub(crate) use progress::Progress;
 
 use crate::bus::Bus;
-use crate::error::TooFewCopies;
+use crate::error::{RunError, TooFewCopies};
 use copies::CopyGate;
 use http::StatusCode;
 use numax_crdt::Dot;
@@ -106,13 +106,27 @@ impl Gate {
         self.copies.as_ref().and_then(|_| *self.written.lock())
     }
 
-    /// Waits for the copies of a batch that is durable here. Returns their number, or none if no peer was needed.
+    /// Waits for the copies of a batch, and counts this node as one. Returns their number, or none if no peer was needed.
     pub(crate) async fn confirm(&self, written: Option<Dot>) -> Result<Option<usize>, TooFewCopies> {
         match (&self.copies, written) {
             // Boxed, since every request holds this future.
             (Some(copies), Some(batch)) => Box::pin(copies.confirm(batch)).await.map(Some),
             _ => Ok(None),
         }
+    }
+
+    /// Waits for the local sync and for the copies side by side.
+    pub(crate) async fn wait_and_confirm(
+        &self,
+        tag: Tag,
+        written: Option<Dot>,
+    ) -> Result<Option<usize>, RunError> {
+        let durable = async {
+            if self.wait(tag).await { Ok(()) } else { Err(RunError::Commit("the log failed".to_owned())) }
+        };
+        let confirmed = async { Ok(self.confirm(written).await?) };
+        let ((), copies) = tokio::try_join!(biased; durable, confirmed)?;
+        Ok(copies)
     }
 
     /// What [`confirm`](Self::confirm) would return for a write that the instance made now.

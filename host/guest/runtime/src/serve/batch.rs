@@ -6,19 +6,26 @@
 //!
 //! Whether a request has written can be a secret, such as whether an address is registered. So names are encrypted, and the response to
 //! a method that may write has one even if nothing was written.
+//!
+//! The repeat of a request can succeed without writing, because it finds the writes of its first attempt. Its response then names a
+//! batch that depends on all that it has read.
 
+use super::reply::{REFUSED, refusal};
 use crate::backend::Backend;
 use crate::bus::Bus;
+use crate::error::RunError;
+use crate::gate::Gate;
 use bytes::Bytes;
 use http::header::{
-    ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_EXPOSE_HEADERS,
-    ACCESS_CONTROL_REQUEST_HEADERS, COOKIE, SET_COOKIE,
+    ACCESS_CONTROL_ALLOW_CREDENTIALS, ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_ORIGIN,
+    ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_REQUEST_HEADERS, COOKIE, ORIGIN, SET_COOKIE,
 };
 use http::request::Parts;
-use http::{HeaderMap, HeaderName, HeaderValue, Method};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Response, StatusCode};
 use numax_crdt::Dot;
 use numax_http::headers::list;
 use std::time::Duration;
+use wasmtime_wasi_http::WasiBody;
 
 /// Of the header and of the cookie.
 const NAME: &str = "numax-batch";
@@ -104,6 +111,36 @@ pub(super) fn named(headers: &HeaderMap, bus: &Bus) -> Option<Dot> {
 /// Whether a request must not run without the batch that it names, because it continues that write.
 pub(super) fn is_required(headers: &HeaderMap) -> bool {
     headers.get(&HEADER).is_some_and(|name| name.as_bytes().ends_with(REQUIRED))
+}
+
+/// The response to a request whose required batch has not come.
+pub(super) fn refuse(request: &HeaderMap) -> Response<WasiBody> {
+    let text = "this node lacks an earlier write; try again";
+    let mut response = refusal(StatusCode::SERVICE_UNAVAILABLE, text, "batch");
+    // A browser sends the header to another origin only after a preflight, so the module has allowed this one.
+    if let Some(origin) = request.get(ORIGIN) {
+        let headers = response.headers_mut();
+        headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
+        headers.insert(ACCESS_CONTROL_ALLOW_CREDENTIALS, HeaderValue::from_static("true"));
+        headers.insert(ACCESS_CONTROL_EXPOSE_HEADERS, HeaderValue::from_static(REFUSED));
+    }
+    response
+}
+
+/// Whether the client may have sent this request before.
+pub(super) fn may_be_repeat(headers: &HeaderMap) -> bool {
+    headers.contains_key("idempotency-key")
+}
+
+/// A batch that depends on everything that a guest can have read. It is durable here.
+pub(super) async fn after_reads(backend: &dyn Backend, gate: &Gate) -> Result<Option<Dot>, RunError> {
+    let replica = backend.replica().await.map_err(RunError::Unavailable)?;
+    let ticket = replica.join_heads().await.map_err(|error| RunError::Unavailable(error.to_string()))?;
+    gate.follow(replica.durable());
+    if !gate.wait(ticket.position).await {
+        return Err(RunError::Commit("the log failed".to_owned()));
+    }
+    Ok(ticket.dot)
 }
 
 /// Waits until this node has a batch. False if it does not come in time.

@@ -9,7 +9,7 @@ use super::failure::FailureLog;
 use super::instances::InstancePool;
 use super::invoke::Invoker;
 use super::live::{self, Candidate, Live};
-use super::reply::{EVENTS, for_event_source, forbidden, plain, refused};
+use super::reply::{EVENTS, for_event_source, forbidden, plain, refusal, refused};
 use super::router::climbs;
 use super::routes::Routes;
 use http::header::{ACCEPT, CONTENT_TYPE};
@@ -69,7 +69,7 @@ impl Handler for ModuleHandler {
                 pool.module.grant().answered(response.status().as_u16(), began.elapsed());
                 response
             }
-            Err((status, reason)) => plain(*status, reason),
+            Err((status, reason)) => refusal(*status, reason, "module"),
         };
         span.end_with_status(response.status());
         let response = if is_event_source { for_event_source(response) } else { response };
@@ -104,8 +104,8 @@ impl ModuleHandler {
         let route_limit = grant.policy().http().body_limit(request.uri().path());
         let max_body =
             route_limit.and_then(|bytes| usize::try_from(bytes).ok()).unwrap_or(self.config.max_body);
-        if let Some(refusal) = forbidden(grant).or_else(|| check(&request, max_body)) {
-            return refusal;
+        if let Some(response) = forbidden(grant).or_else(|| check(&request, max_body)) {
+            return response;
         }
         if let Some(deadline) = pool.runtime.backend().first_data_deadline()
             && grant.policy().reaches_data()
@@ -152,8 +152,7 @@ impl ModuleHandler {
         if let Some(named) = batch::named(&head.headers, bus).filter(|_| grant.policy().reaches_data()) {
             is_batch_missing = !batch::arrives(&**pool.runtime.backend(), named).await;
             if is_batch_missing && batch::is_required(&head.headers) {
-                // `@numax/client` recognises this text.
-                return plain(StatusCode::SERVICE_UNAVAILABLE, "this node lacks an earlier write; try again");
+                return batch::refuse(&head.headers);
             }
             if !is_batch_missing && !head.method.is_safe() {
                 head.extensions.insert(batch::Seen(named));

@@ -40,6 +40,7 @@ struct Asked {
     is_head: bool,
     /// Whether the method and the policy allow writes. The response must then not show whether there were any.
     may_write: bool,
+    may_be_repeat: bool,
     seen: Option<Dot>,
 }
 
@@ -106,9 +107,11 @@ impl Invoker {
         client: Client,
     ) -> Response<WasiBody> {
         let target = request.uri().clone();
+        let may_write = !request.method().is_safe() && pool.module.grant().policy().writes_replicated();
         let asked = Asked {
             is_head: request.method() == Method::HEAD,
-            may_write: !request.method().is_safe() && pool.module.grant().policy().writes_replicated(),
+            may_write,
+            may_be_repeat: may_write && batch::may_be_repeat(request.headers()),
             seen: request.extensions().get::<batch::Seen>().map(|seen| seen.0),
         };
         let failures = FailureLog { grant: pool.module.grant(), target: &target };
@@ -217,15 +220,15 @@ impl Invoker {
     async fn release(
         &self,
         pool: &InstancePool,
-        Head { tag, written, gate, stderr, download, response }: Head,
+        Head { tag, mut written, gate, stderr, download, response }: Head,
         mut running: Option<Running>,
-        Asked { is_head, may_write, seen }: Asked,
+        Asked { is_head, may_write, may_be_repeat, seen }: Asked,
         failures: &FailureLog<'_>,
     ) -> Result<Response<WasiBody>, RunError> {
-        if !gate.wait(tag).await {
-            return Err(RunError::Commit("the log failed".to_owned()));
+        if may_be_repeat && written.is_none() && response.as_ref().is_ok_and(|it| it.status().is_success()) {
+            written = Box::pin(batch::after_reads(&**pool.runtime.backend(), &gate)).await?;
         }
-        let copies = gate.confirm(written).await?;
+        let copies = gate.wait_and_confirm(tag, written).await?;
         let mut response = response.unwrap_or_else(|code| {
             if failures.grant.may_log(&[&code]) {
                 tracing::warn!(module = failures.grant.name(), %code, "the guest responded with an error code");

@@ -12,6 +12,9 @@ use wasmtime_wasi_http::WasiBody;
 /// The type of event streams.
 pub(super) const EVENTS: &str = "text/event-stream";
 
+/// The response header that says what the node lacks, if it has not called a module for that reason.
+pub(super) const REFUSED: &str = "numax-refused";
+
 /// A body that is all there.
 pub(super) fn body_of(bytes: Bytes) -> WasiBody {
     Full::new(bytes).map_err(|never| match never {}).boxed_unsync()
@@ -27,6 +30,13 @@ pub(super) fn plain(status: StatusCode, text: &str) -> Response<WasiBody> {
         response.extensions_mut().insert(Passing);
         invite_retry(response.headers_mut());
     }
+    response
+}
+
+/// A plain response to a request that another node may be able to serve, because this one `lacks` something.
+pub(super) fn refusal(status: StatusCode, text: &str, lacks: &'static str) -> Response<WasiBody> {
+    let mut response = plain(status, text);
+    response.headers_mut().insert(REFUSED, header::HeaderValue::from_static(lacks));
     response
 }
 

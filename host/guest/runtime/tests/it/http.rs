@@ -186,7 +186,7 @@ async fn paths_go_to_the_module_that_has_them() {
     assert_eq!(get(server.addr(), "/a/b").await.text(), "the guest has no such path");
     assert_eq!(get(server.addr(), "/seq").await.text(), "onetwothree");
     let nobody = get(server.addr(), "/b").await;
-    assert_eq!(nobody.status(), 404);
+    assert_eq!((nobody.status(), nobody.head.header("numax-refused")), (404, Some("module")));
     assert!(nobody.text().contains("no module"), "{}", nobody.text());
 }
 
@@ -624,7 +624,10 @@ async fn a_request_that_names_a_batch_sees_it_or_is_told_that_it_has_not_come() 
     }
     let future = format!("{}.1.{}", here.replica.node(), u64::MAX);
     let required = |name: &str| format!("numax-batch: {name};required\r\n");
-    assert_eq!(ask(next.addr(), "GET", "/visit", &required(&future)).await.status(), 503);
+    let refusal =
+        ask(next.addr(), "GET", "/visit", &(required(&future) + "origin: https://a.example\r\n")).await;
+    assert_eq!((refusal.status(), refusal.head.header("numax-refused")), (503, Some("batch")));
+    assert_eq!(refusal.head.header("access-control-allow-origin"), Some("https://a.example"));
     let present = get(next.addr(), "/visits").await.text();
     assert_eq!(ask(next.addr(), "GET", "/visits", &required("unreadable")).await.text(), present);
     for (name, taken) in [(future.as_str(), true), ("ä.x.-1", false), ("", false)] {
@@ -632,6 +635,35 @@ async fn a_request_that_names_a_batch_sees_it_or_is_told_that_it_has_not_come() 
         let cookie = answer.head.header("set-cookie").unwrap_or_default();
         assert_eq!((answer.text().as_str(), cookie.contains("Max-Age=0")), ("2", taken), "{name}");
     }
+}
+
+#[tokio::test]
+async fn a_repeat_that_writes_nothing_names_all_that_it_has_read() {
+    let mut here = Node::new();
+    let mut there = Node::elsewhere();
+    for node in [&here, &there] {
+        node.bus.set_cluster_secret([7; 32]);
+    }
+    let first = web(&here, "http-repeat-here").await;
+    let next = web(&there, "http-repeat-there").await;
+    let status_there = async || {
+        let head = ask(first.addr(), "POST", "/visits", "idempotency-key: 1\r\n").await.head;
+        let required = format!("numax-batch: {};required\r\n", head.header("numax-batch").unwrap());
+        ask(next.addr(), "GET", "/visits", &required).await.status()
+    };
+    // These two batches are concurrent, so neither stands for both.
+    get(first.addr(), "/visit").await;
+    get(next.addr(), "/visit").await;
+    let own = here.applied().await.bytes.clone();
+    here.replica.ingest(vec![there.applied().await.bytes.clone()]).await.unwrap();
+    here.applied().await;
+    assert_eq!(status_there().await, 503);
+    let joining = here.applied().await;
+    assert!(joining.changes.is_empty());
+    there.replica.ingest(vec![own, joining.bytes.clone()]).await.unwrap();
+    // Now one batch stands for all, and nothing is committed.
+    assert_eq!(status_there().await, 200);
+    assert_eq!(here.replica.vector(), there.replica.vector());
 }
 
 #[tokio::test]

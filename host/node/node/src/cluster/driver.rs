@@ -144,6 +144,7 @@ impl Driver {
         mut stopped: oneshot::Receiver<()>,
     ) {
         let mut feed = self.replica.applied();
+        let mut syncing = self.replica.syncing();
         let transfer = self.replica.transfer_state();
         self.step(Event::Start { vector: self.replica.vector(), transfer, has_peers });
         if self.progress.is_behind.load(Ordering::Relaxed) {
@@ -219,6 +220,11 @@ impl Driver {
                         *vector = self.replica.vector();
                     }
                     self.step(Event::Told { request, outcome });
+                }
+                Ok(()) = syncing.changed(), if self.members.has_links() => {
+                    let notices = syncing.borrow_and_update().clone();
+                    self.applied(None, &mut feed);
+                    self.step(Event::Syncing(notices.iter().filter_map(|it| Some((it.dot?, it.bytes.clone()))).collect()));
                 }
                 notice = feed.recv(), if feed_paused_until.is_none() => match notice {
                     Err(RecvError::Closed) => break WireError::Internal { detail: "its datastore is closed".to_owned() },
