@@ -12,5 +12,5 @@ pub const MAX_DELAY_MS: u64 = 366 * 24 * 3_600_000;
 /// Queues of one module. Each has its own series in the metrics.
 pub const MAX_QUEUES: usize = 64;
 
-/// Stored jobs of one module. Every node keeps an entry for each in memory.
+/// Stored jobs of one module. Every node keeps an entry for each in memory: 24 bytes if it is due much later, and else about 150.
 pub const MAX_STORED_JOBS: u64 = 1_000_000;

@@ -4,7 +4,7 @@
 //! due. It scans again only if it has missed batches, or if the keys did not all fit into its [`Schedule`].
 
 use numax_crdt::{Key, Kind, NodeId, Range, Write};
-use numax_replica::{Applied, Draft, DraftError, WriterId};
+use numax_replica::{Applied, Draft, DraftError, Scanned, WriterId};
 
 use crate::clock::Trust;
 use crate::row::{self, Window};
@@ -36,6 +36,9 @@ const SCHEDULE_BYTES: usize = 16 << 20;
 
 /// The number of keys that one step visits. Their removals are one batch, which other writers wait for.
 const STEP_KEYS: usize = 500;
+
+/// The number of rows that one step of a scan reads.
+const SCAN_ROWS: usize = 2048;
 
 /// The number of rows that are listed at once. Each can have a megabyte.
 const PAGE_ROWS: usize = 16;
@@ -193,20 +196,41 @@ impl Cleaner {
         // Set at each step, so that a scan that fails is also followed by a pause.
         self.last_scan = Some((now.ms, MIN_SCAN_PAUSE_MS.max(scan.kept / KEYS_PER_PAUSE_MS)));
         let Some(family) = self.families.get(scan.family).copied() else { return Ok(0) };
-        let page = draft.keys_with_reserved(family.kind, &scan.rest, STEP_KEYS / 2)?;
-        for key in page.items.iter().filter_map(|key| Key::new(key.clone()).ok()) {
-            scan.kept += u64::from(self.visit(draft, family, &key, now)?);
+        let mut page = draft.scan(family.kind, &scan.rest, SCAN_ROWS)?;
+        let mut keys = 0;
+        let mut visits = 0;
+        for value in &page.items {
+            keys += 1;
+            if let Some(due_ms) = self.due_later(family, value, now) {
+                self.schedule.set(family.kind, &value.key, due_ms);
+                scan.kept += 1;
+                continue;
+            }
+            scan.kept += u64::from(self.visit(draft, family, &value.key, now)?);
+            visits += 1;
+            if visits == STEP_KEYS / 2 {
+                page.next = Some(value.key.bytes().clone());
+                break;
+            }
         }
         self.scan = Some(match page.next {
             Some(last) => Scan { rest: scan.rest.behind(&last), ..scan },
             None => Scan { family: scan.family + 1, rest: Range::default(), ..scan },
         });
-        Ok(page.items.len())
+        Ok(keys)
+    }
+
+    /// When a key is due, if it needs no visit before: it has one write and no timer, as most keys do.
+    fn due_later(&self, family: Family, value: &Scanned, now: Now) -> Option<u64> {
+        let [(name, writes)] = value.rows.as_deref()? else { return None };
+        let [write] = &writes[..] else { return None };
+        let due_ms = self.due_by_deadline(write, (family.deadline)(name, &write.value)?, now);
+        (due_ms > now.ms && may_expire(family.kind, &value.key)).then_some(due_ms)
     }
 
     /// Removes the rows of a key that are due, and schedules the next visit. Returns whether a row stays.
     fn visit(&mut self, draft: &mut Draft, family: Family, key: &Key, now: Now) -> Result<bool, DraftError> {
-        if key.is_reserved() && !expires_although_reserved(family.kind, key.as_bytes()) {
+        if !may_expire(family.kind, key) {
             return Ok(true);
         }
         draft.as_system(|draft| self.visit_rows(draft, family, key, now))
@@ -325,7 +349,7 @@ fn remove_timers_without_row(draft: &mut Draft, key: &Key, row: &[u8]) -> Result
     draft.named_remove_writes(Kind::EXPIRING, key, &name, timers.iter().map(|write| write.dot).collect())
 }
 
-fn expires_although_reserved(kind: Kind, key: &[u8]) -> bool {
-    kind == Kind::EXPIRING
-        && [RECEIPTS, FINISHED_JOBS].iter().any(|prefix| key.starts_with(prefix.as_bytes()))
+fn may_expire(kind: Kind, key: &Key) -> bool {
+    let has_prefix = |prefix: &str| key.as_bytes().starts_with(prefix.as_bytes());
+    !key.is_reserved() || kind == Kind::EXPIRING && [RECEIPTS, FINISHED_JOBS].into_iter().any(has_prefix)
 }

@@ -32,6 +32,13 @@ impl Schedule {
 
     /// Sets the time of a key.
     pub(crate) fn set(&mut self, kind: Kind, key: &Key, due_ms: u64) {
+        let is_full = self.bytes + ENTRY_BYTES + key.as_bytes().len() > self.max_bytes;
+        if is_full
+            && self.by_time.last().is_some_and(|(latest_ms, ..)| *latest_ms < due_ms)
+            && !self.by_key.contains_key(&(kind, key.clone()))
+        {
+            return self.forget(due_ms);
+        }
         // A decoded key shares the memory of its whole batch.
         let key = key.detached();
         match self.by_key.insert((kind, key.clone()), due_ms) {
@@ -43,8 +50,12 @@ impl Schedule {
             && let Some((due_ms, kind, key)) = self.by_time.pop_last()
         {
             self.release(kind, key);
-            self.incomplete_from = Some(self.incomplete_from.map_or(due_ms, |from| from.min(due_ms)));
+            self.forget(due_ms);
         }
+    }
+
+    fn forget(&mut self, due_ms: u64) {
+        self.incomplete_from = Some(self.incomplete_from.map_or(due_ms, |from| from.min(due_ms)));
     }
 
     /// Makes all keys due, including those that were forgotten.

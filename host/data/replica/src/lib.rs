@@ -40,8 +40,8 @@ pub use self::core::{
 pub use applied::{Applied, Change, OpKinds};
 pub use config::{CoreConfig, Durability, Given, ReplicaConfig};
 pub use draft::{
-    Draft, DraftError, ListPage, Loaded, LocalBatch, Miss, Page, Place, SavedMap, WriteMark, WriterId,
-    read_content,
+    Draft, DraftError, ListPage, Loaded, LocalBatch, Miss, Page, Place, SavedMap, Scanned, WriteMark,
+    WriterId, read_content,
 };
 pub use error::{CommitError, LogError, OpenError, StateError};
 pub use layout::check_dir;

@@ -24,6 +24,9 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 /// The longest wait of [`Jobs::load`]. The first scan of many jobs takes longer, and the status then says so.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// The longest wait of [`Jobs::stored_jobs`]. A scan takes that long only if rows cannot be read.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// The jobs of one node. Dropping it ends its tasks.
 pub struct Jobs {
     shared: Arc<Shared>,
@@ -89,9 +92,11 @@ impl Jobs {
         self.ask(|scheduler| scheduler.first_home(job))
     }
 
-    /// How many jobs a module has stored, as far as the scheduler has read them.
-    #[must_use]
-    pub fn stored_jobs(&self, module: &str) -> u64 {
+    /// How many jobs a module has stored. After a start, it waits until the scheduler has read them all.
+    pub async fn stored_jobs(&self, module: &str) -> u64 {
+        if self.ask(Scheduler::is_loaded) == Some(false) {
+            self.wait_for(Call::Load, COUNT_TIMEOUT).await;
+        }
         self.ask(|scheduler| scheduler.stored_jobs(module)).unwrap_or(0)
     }
 

@@ -195,7 +195,7 @@ impl Task {
         let effects = scheduler.step_all(now, self.events.drain(..));
         // The facts' timer comes sooner than a minute anyway.
         self.wake_at = self.started + Duration::from_millis(scheduler.wake().min(now.steady_ms + 60_000));
-        let is_loaded = !self.loading.is_empty() && !scheduler.status().is_loading;
+        let is_loaded = scheduler.is_loaded();
         let is_due =
             |(works, _): &mut (u64, _)| is_loaded && (scheduler.is_up_to_date() || *works <= self.works);
         let mut replies = Vec::from_iter(self.loading.extract_if(.., is_due).map(|(_, reply)| reply));

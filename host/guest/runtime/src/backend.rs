@@ -128,8 +128,8 @@ pub trait Backend: Send + Sync + 'static {
         None
     }
 
-    /// How many jobs a module has stored. It is asked at each `enqueue`, so it must not block.
-    fn stored_jobs(&self, _module: &str) -> u64 {
+    /// How many jobs a module has stored. It is asked at each `enqueue`, and waits only while a node that starts counts them.
+    async fn stored_jobs(&self, _module: &str) -> u64 {
         0
     }
 

@@ -554,8 +554,8 @@ impl Backend for Node {
         self.jobs.first_home(job)
     }
 
-    fn stored_jobs(&self, module: &str) -> u64 {
-        self.jobs.stored_jobs(module)
+    async fn stored_jobs(&self, module: &str) -> u64 {
+        self.jobs.stored_jobs(module).await
     }
 
     fn disk(&self) -> Option<Space> {

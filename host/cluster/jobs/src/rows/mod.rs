@@ -6,8 +6,8 @@
 mod codec;
 
 use bytes::Bytes;
-use numax_crdt::{Dot, Key, NodeId, Range};
-use numax_replica::{Draft, DraftError};
+use numax_crdt::{Dot, Key, NodeId, Range, Write};
+use numax_replica::{Draft, DraftError, Scanned};
 
 use crate::names::JobName;
 pub use codec::{Job, Progress, State, Trace};
@@ -59,6 +59,19 @@ impl Rows {
             rows.jobs = read_jobs(draft, &rows.key)?;
         }
         Ok(rows)
+    }
+
+    /// Returns `None` if the scan has not read the rows.
+    pub(crate) fn scanned(value: Scanned) -> Option<Self> {
+        let mut rows = Self { key: value.key, jobs: Vec::new(), fields: Vec::new() };
+        for (field, writes) in value.rows? {
+            if field == JOB_FIELD {
+                rows.jobs = decode_jobs(writes);
+            } else if field.starts_with(NODE_FIELD.as_bytes()) {
+                rows.fields.push((field, Progress::decode(writes.into_iter().next()?.value).ok()));
+            }
+        }
+        Some(rows)
     }
 
     /// Most jobs have no field but that of their first home. The map's size shows that, and saves a range scan.
@@ -152,8 +165,11 @@ impl Rows {
 }
 
 fn read_jobs(draft: &Draft, key: &Key) -> Result<Vec<(Dot, Option<Job>)>, DraftError> {
-    let writes = draft.map_writes(key, JOB_FIELD)?;
-    Ok(writes.into_iter().map(|write| (write.dot, Job::decode(write.value).ok())).collect())
+    draft.map_writes(key, JOB_FIELD).map(decode_jobs)
+}
+
+fn decode_jobs(writes: Vec<Write>) -> Vec<(Dot, Option<Job>)> {
+    writes.into_iter().map(|write| (write.dot, Job::decode(write.value).ok())).collect()
 }
 
 fn field_of(node: NodeId) -> Bytes {

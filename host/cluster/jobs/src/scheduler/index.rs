@@ -1,15 +1,20 @@
 //! The stored jobs of one queue, in lanes that are sorted by time.
 //!
 //! Each home has its own lanes. So the next job is at the front of a few lanes, and a change of members moves no entry.
+//! Delayed jobs join their lanes only when they are due soon.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use numax_crdt::NodeId;
 
+use super::distant::{DistantJob, DistantJobs};
 use crate::names::JobId;
 use crate::rows::State;
 use crate::work::{Class, Summary};
+
+/// A job is in its lane at least this long before it is due, and at most twice as long.
+const SOON_MS: u64 = 60_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Lane {
@@ -35,9 +40,24 @@ struct Entry {
     is_seen: bool,
 }
 
+impl From<&DistantJob> for Entry {
+    fn from(job: &DistantJob) -> Self {
+        Self {
+            time_ms: job.time_ms(),
+            home: job.home.into(),
+            class: Class::Delayed,
+            is_fresh: false,
+            parked: None,
+            is_seen: job.is_seen,
+        }
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Index {
+    /// The jobs in the lanes.
     jobs: BTreeMap<JobId, Entry>,
+    distant: DistantJobs,
     /// No set is empty.
     lanes: BTreeMap<(Lane, Class), BTreeSet<(u64, JobId)>>,
     /// An entry holds a position in this list, which is far shorter than a node's id.
@@ -50,8 +70,9 @@ pub(super) struct Index {
 
 impl Index {
     /// Records what a job's rows say now. `is_fresh` is `None` to keep what the entry has.
-    pub(super) fn put(&mut self, id: JobId, job: Option<Summary>, is_fresh: Option<bool>) {
+    pub(super) fn put(&mut self, id: JobId, job: Option<Summary>, is_fresh: Option<bool>, now_ms: u64) {
         let old = self.take(id);
+        self.distant.remove(id);
         self.occurrences.remove(&id);
         let Some(Summary { home, class, time_ms, schedule }) = job else { return };
         let position = self.homes.iter().position(|known| *known == home).unwrap_or_else(|| {
@@ -60,8 +81,24 @@ impl Index {
         });
         let home = position as u32;
         let is_fresh = is_fresh.unwrap_or(old.is_some_and(|old| old.is_fresh && old.home == home));
-        self.insert(id, Entry { time_ms, home, class, is_fresh, parked: None, is_seen: true });
+        let is_distant = class == Class::Delayed && time_ms > now_ms.saturating_add(2 * SOON_MS) && !is_fresh;
+        match DistantJob::new(id, time_ms, home).filter(|_| is_distant) {
+            Some(job) => self.distant.insert(job),
+            None => self.insert(id, Entry { time_ms, home, class, is_fresh, parked: None, is_seen: true }),
+        }
         self.occurrences.extend(schedule.map(|schedule| (id, schedule)));
+    }
+
+    /// When [`approach`](Self::approach) has something to do, in Unix milliseconds.
+    pub(super) fn next_approach_ms(&self) -> Option<u64> {
+        Some(self.distant.earliest_ms()?.saturating_sub(SOON_MS))
+    }
+
+    /// Moves the jobs that are due soon to their lanes.
+    pub(super) fn approach(&mut self, now_ms: u64) {
+        for job in self.distant.take(|job| job.time_ms() <= now_ms.saturating_add(2 * SOON_MS)) {
+            self.insert(job.id, Entry::from(&job));
+        }
     }
 
     fn lane(&self, id: JobId, entry: &Entry) -> (Lane, Class) {
@@ -136,12 +173,16 @@ impl Index {
 
     pub(super) fn begin_scan(&mut self) {
         self.jobs.values_mut().for_each(|entry| entry.is_seen = false);
+        self.distant.iter_mut().for_each(|job| job.is_seen = false);
     }
 
     /// Forgets the jobs that the scan has not met.
     pub(super) fn end_scan(&mut self) {
-        for id in Vec::from_iter(self.jobs.iter().filter(|(_, entry)| !entry.is_seen).map(|(id, _)| *id)) {
-            self.put(id, None, None);
+        let mut unseen: Vec<_> = self.distant.take(|job| !job.is_seen).iter().map(|job| job.id).collect();
+        unseen.extend(self.jobs.iter().filter(|(_, entry)| !entry.is_seen).map(|(id, _)| *id));
+        for id in unseen {
+            self.take(id);
+            self.occurrences.remove(&id);
         }
     }
 
@@ -161,7 +202,8 @@ impl Index {
     }
 
     pub(super) fn get(&self, id: JobId) -> Option<Summary> {
-        let Entry { time_ms, home, class, .. } = *self.jobs.get(&id)?;
+        let entry = self.jobs.get(&id).copied().or_else(|| self.distant.get(id).map(Entry::from));
+        let Entry { time_ms, home, class, .. } = entry?;
         Some(Summary {
             home: *self.homes.get(home as usize)?,
             class,
@@ -175,7 +217,7 @@ impl Index {
     }
 
     pub(super) fn len(&self) -> u64 {
-        self.jobs.len() as u64
+        (self.jobs.len() + self.distant.len()) as u64
     }
 
     fn lanes_of(&self, state: State) -> impl Iterator<Item = &BTreeSet<(u64, JobId)>> {
@@ -183,17 +225,25 @@ impl Index {
     }
 
     pub(super) fn count(&self, state: State) -> u64 {
-        self.lanes_of(state).map(|jobs| jobs.len() as u64).sum()
+        let distant = if state == State::Waiting { self.distant.len() } else { 0 };
+        (distant + self.lanes_of(state).map(BTreeSet::len).sum::<usize>()) as u64
     }
 
     pub(super) fn oldest_due_ms(&self) -> Option<u64> {
-        self.lanes_of(State::Waiting).filter_map(|jobs| Some(jobs.first()?.0)).min()
+        let fronts = self.lanes_of(State::Waiting).filter_map(|jobs| Some(jobs.first()?.0));
+        fronts.chain(self.distant.earliest_ms()).min()
     }
 
     pub(super) fn ids(&self, state: Option<State>, after: Option<JobId>, limit: usize) -> Vec<JobId> {
         let limit = state.map_or(limit, |state| limit.min(self.count(state) as usize));
         let rest = self.jobs.range((after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded));
         let matching = rest.filter(|(_, entry)| state.is_none_or(|state| entry.class.state() == state));
-        matching.map(|(id, _)| *id).take(limit).collect()
+        let mut ids: Vec<_> = matching.map(|(id, _)| *id).take(limit).collect();
+        if state.is_none_or(|state| state == State::Waiting) {
+            ids.extend(self.distant.ids(after).take(limit));
+            ids.sort_unstable();
+            ids.truncate(limit);
+        }
+        ids
     }
 }

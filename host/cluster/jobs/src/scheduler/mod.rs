@@ -5,6 +5,7 @@
 
 mod catch_up;
 mod confirmations;
+mod distant;
 mod index;
 mod queue;
 mod results;
@@ -351,7 +352,13 @@ impl Scheduler {
         self.is_loaded && !self.is_working
     }
 
-    /// The jobs of the whole cluster. Its cost does not depend on their number.
+    /// Whether the first scan has ended, so that the counts are complete.
+    #[must_use]
+    pub fn is_loaded(&self) -> bool {
+        self.is_loaded
+    }
+
+    /// The jobs of the whole cluster.
     #[must_use]
     pub fn status(&self) -> Status {
         let queues = self.queues.iter().map(|(name, queue)| QueueStatus {

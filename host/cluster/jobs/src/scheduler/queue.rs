@@ -83,6 +83,9 @@ impl Queue {
     pub(super) fn plan(&mut self, name: &QueueName, plan: &mut Plan<'_>) {
         let Some(config) = self.config.clone() else { return };
         let rules = Rules { config, homes: self.homes.clone() };
+        while self.index.next_approach_ms().is_some_and(|at_ms| plan.has_come_by_wall(at_ms)) {
+            self.index.approach(plan.now.wall_ms);
+        }
         let lanes = self.own_lanes(name, plan);
         while !self.is_paused
             && self.running < rules.config.concurrency

@@ -81,6 +81,7 @@ impl Scheduler {
         if job.is_none() && !self.queues.contains_key(&name.queue) {
             return;
         }
+        let now_ms = self.now.wall_ms;
         let queue = self.queue(&name.queue);
         // A new occurrence may be of another version's schedule.
         if job.as_ref().is_some_and(|job| job.schedule.is_some())
@@ -88,7 +89,7 @@ impl Scheduler {
         {
             queue.check_at = 0;
         }
-        queue.index.put(name.id, job, is_fresh);
+        queue.index.put(name.id, job, is_fresh, now_ms);
         if releases {
             queue.index.set_busy(name.id, false);
             queue.running = queue.running.saturating_sub(is_begin.into());

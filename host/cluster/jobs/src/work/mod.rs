@@ -15,12 +15,12 @@ use crate::calls::is_paused;
 use crate::config::{Need, QueueConfig};
 use crate::homes::Homes;
 use crate::names::{JobId, JobName, PAUSED, QueueName, below};
-use crate::rows::Progress;
+use crate::rows::{Progress, Rows};
 pub(crate) use summary::{Class, Summary};
 pub use tasks::{LOST_ATTEMPT, retry_pause_ms};
 
-/// The jobs that one step of a scan reads. New jobs wait for that step.
-const SCAN_PAGE: usize = 256;
+/// The rows that one step of a scan reads. Most jobs have two. New jobs wait for that step.
+const SCAN_PAGE: usize = 2048;
 
 /// How a queue's jobs are run on this node.
 #[derive(Clone, Debug)]
@@ -110,9 +110,9 @@ impl Work {
     pub fn run(mut self, draft: &mut Draft) -> Findings {
         let mut findings = Findings::default();
         draft.as_system(|draft| {
-            let scanned = self.list(draft, &mut findings);
+            let unread = self.list(draft, &mut findings);
             let reads =
-                findings.ok(scanned).into_iter().flatten().map(|name| (name, Task::Read { is_fresh: false }));
+                findings.ok(unread).into_iter().flatten().map(|name| (name, Task::Read { is_fresh: false }));
             for (name, task) in reads.chain(std::mem::take(&mut self.tasks)) {
                 let found = self.run_task(draft, &name, &task, &mut findings);
                 let found =
@@ -134,7 +134,7 @@ impl Work {
         findings
     }
 
-    /// Reads the pauses, and lists the jobs of the scan's next page.
+    /// Reads the pauses, and the jobs of the scan's next page. Returns those that must be read one by one.
     fn list(&self, draft: &mut Draft, findings: &mut Findings) -> Result<Vec<JobName>, DraftError> {
         for queue in &self.pauses {
             findings.pauses.insert(queue.clone(), is_paused(draft, queue)?);
@@ -147,9 +147,21 @@ impl Work {
             rest = page.next.map(|last| range.behind(&last));
         }
         let Some(range) = &self.scan else { return Ok(Vec::new()) };
-        let page = draft.keys_with_reserved(Kind::Map, range, SCAN_PAGE)?;
+        let page = draft.scan(Kind::Map, range, SCAN_PAGE)?;
         findings.scanned = Some(page.next.map(|last| range.behind(&last)));
-        Ok(page.items.iter().filter_map(|key| JobName::stored_in(Kind::Map, key)).collect())
+        findings.jobs.reserve(page.items.len());
+        let mut unread = Vec::new();
+        for value in page.items {
+            let Some(name) = JobName::stored_in(Kind::Map, value.key.as_bytes()) else { continue };
+            let Some(rows) = Rows::scanned(value) else {
+                unread.push(name);
+                continue;
+            };
+            let job = rows.stored().as_ref().map(Summary::of);
+            let found = Found { job, has_leftovers: rows.leftovers().next().is_some(), edit: Edit::None };
+            findings.jobs.push((name, Task::Read { is_fresh: false }, found));
+        }
+        Ok(unread)
     }
 }
 

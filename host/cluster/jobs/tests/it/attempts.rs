@@ -62,11 +62,34 @@ fn delayed_jobs_cause_no_work_and_due_ones_start_in_one_batch() {
     let peer = Node::new(2, QueueConfig::default());
     node.meet(&peer);
     node.set_facts(|facts| facts.peers.clear());
-    assert_eq!((node.scheduler.wake(), node.counts()), (HOUR, [3000, 0, 0]));
+    assert_eq!((node.scheduler.wake(), node.counts()), (HOUR - 60_000, [3000, 0, 0]));
     assert!(node.after(HOUR - 1).is_empty() && node.works == works);
     let started = node.after(HOUR);
     assert_eq!((started.len(), node.works), (4, works + 1));
     assert!(started.iter().all(|attempt| jobs[..4].iter().any(|job| job.name == attempt.name)));
+}
+
+#[test]
+fn a_scan_finds_jobs_in_every_state_and_lists_near_and_distant_ones_in_order() {
+    let mut node = node(1);
+    node.enqueue("", 0, "fails");
+    let attempt = node.one_after(0);
+    node.step(Event::Ended(attempt, Outcome::Fail("no".to_owned())));
+    let jobs: Vec<_> = (0..40)
+        .map(|number| NewJob {
+            payload: vec![0; 60_000].into(),
+            ..node.job("", 1000 + number % 2 * HOUR, "")
+        })
+        .collect();
+    jobs.iter().for_each(|job| assert!(node.add(job)));
+    node.restart();
+    assert_eq!(node.counts(), [40, 0, 1]);
+    let mut ids: Vec<_> = jobs.iter().map(|job| job.name.id).collect();
+    ids.sort();
+    assert_eq!(node.scheduler.ids(&queue(), Some(State::Waiting), Some(ids[9]), 20), ids[10..30]);
+    node.turn(|draft, _| numax_jobs::cancel(draft, &jobs[1].name));
+    node.after(0);
+    assert_eq!(node.counts(), [39, 0, 1]);
 }
 
 #[test]

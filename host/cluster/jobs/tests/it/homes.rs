@@ -105,7 +105,8 @@ fn a_node_that_can_write_again_runs_only_its_new_jobs_until_it_has_caught_up() {
     heir.pull(&home);
     home.set_facts(|facts| facts.cannot_write = true);
     heir.meet(&home);
-    let taken = heir.one_after(HOUR);
+    assert!(heir.after(HOUR - 60_000).is_empty());
+    let taken = heir.one_after(60_000);
     heir.finish(taken);
 
     assert!(home.after(2 * HOUR).is_empty());

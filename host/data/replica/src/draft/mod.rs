@@ -21,6 +21,7 @@ mod restore;
 mod rich;
 mod rows;
 mod saved;
+mod scan;
 mod text;
 mod tracked;
 mod uploads;
@@ -43,6 +44,7 @@ pub use list::{ListPage, Place};
 pub use page::Page;
 pub use rich::read_content;
 pub use saved::SavedMap;
+pub use scan::Scanned;
 use tracked::Tracked;
 use usage::{Cost, Usage};
 pub use written::WriteMark;
@@ -340,6 +342,12 @@ impl Miss {
     /// Bytes that it may load beyond the few megabytes of any load.
     pub fn further_bytes(&self) -> usize {
         self.enough.saturating_sub(LARGE)
+    }
+
+    /// Whether it asks only for a few single rows.
+    pub fn is_small(&self) -> bool {
+        const FEW: usize = 4;
+        self.wants.len() <= FEW && self.wants.iter().all(|want| matches!(want, Want::Row(_)))
     }
 
     /// Reads the rows; blocks. An error is told by the draft at the next call.

@@ -41,7 +41,8 @@ impl Session {
         let cost = if bytes > MAX_PAYLOAD_BYTES + MAX_KEY_BYTES { Cost::Free } else { Cost::Write(bytes) };
         let queue = self.own_queue(queue, cost)?;
         let _held = self.hold_bytes(bytes)?;
-        if self.backend.stored_jobs(self.grant.name()).saturating_add(self.jobs.enqueued) >= MAX_STORED_JOBS {
+        let stored = self.backend.stored_jobs(self.grant.name()).await;
+        if stored.saturating_add(self.jobs.enqueued) >= MAX_STORED_JOBS {
             return Err(SessionError::Quota(format!(
                 "the module has {MAX_STORED_JOBS} stored jobs, which is the limit; wait until some have finished, or \
                  remove some with `numax jobs cancel`"

@@ -145,7 +145,7 @@ impl Backend for TestBackend {
         self.4.as_ref()?.get(|state| state.job_home)
     }
 
-    fn stored_jobs(&self, _module: &str) -> u64 {
+    async fn stored_jobs(&self, _module: &str) -> u64 {
         self.4.as_ref().map_or(0, |cluster| cluster.get(|state| state.stored_jobs))
     }
 

@@ -38,7 +38,7 @@ pub(crate) async fn enqueue(
         Some(text) => check_json(text, declared)?,
         None => default_payload(declared, now_ms)?,
     };
-    if node.jobs().stored_jobs(module) >= MAX_STORED_JOBS {
+    if node.jobs().stored_jobs(module).await >= MAX_STORED_JOBS {
         return Err(Problem::conflict(format!(
             "the module has {MAX_STORED_JOBS} stored jobs, which is the limit; wait until some have finished, or \
              remove some with `numax jobs cancel`"
