@@ -118,7 +118,7 @@ impl Database {
         keep_going: impl FnMut() -> bool + Send + 'static,
     ) -> Result<Answer, Error> {
         let versions = self.0.shared.state.borrow().versions.clone();
-        let answer = self.read(keep_going, |connection| connection.query(query))?;
+        let answer = self.read(query.may_wait, keep_going, |connection| connection.query(query))?;
         Ok(Answer { version: version(&versions, &answer.tables), ..answer })
     }
 
@@ -141,12 +141,16 @@ impl Database {
         let Handle { shared, lock, .. } = &*self.0;
         // A turn with a lease must not wait for the follower, which waits for that lease.
         if !lock.is_leased_to(view.draft.writer()) {
-            let read =
-                self.read(keep_going.clone(), |connection| connection.accept(query.statement.trim()))?;
+            let accept = |connection: &mut Connection| connection.accept(query.statement.trim());
+            let read = self.read(query.may_wait, keep_going.clone(), accept)?;
             // A change of a parent can hide or reveal the rows of other tables.
             let matters = |table| read.contains(&table) || self.layout().is_stored(table);
             if !view.changed_tables(self.tables()).any(matters) {
-                shared.wait_for(shared.reader.moment(), Instant::now() + CATCH_UP_TIMEOUT, &keep_going)?;
+                let moment = shared.reader.moment();
+                if !query.may_wait && !shared.state.borrow().includes(moment) {
+                    return Err(Error::Busy);
+                }
+                shared.wait_for(moment, Instant::now() + CATCH_UP_TIMEOUT, &keep_going)?;
                 return self.query(query, keep_going);
             }
         }
@@ -164,7 +168,7 @@ impl Database {
         query: &Query<'_>,
         keep_going: impl Fn() -> bool + Clone + Send + 'static,
     ) -> Result<Answer, Error> {
-        self.in_scratch(view, keep_going.clone(), |scratch, _| {
+        self.in_scratch(view, query.may_wait, keep_going.clone(), |scratch, _| {
             let answer = scratch.connection.limited(keep_going, |connection| connection.query(query))?;
             Ok(Answer { version: self.version(&answer.tables), ..answer })
         })
@@ -185,7 +189,7 @@ impl Database {
         keep_going: impl Fn() -> bool + Clone + Send + 'static,
     ) -> Result<Executed, Error> {
         let writer = view.draft.writer();
-        self.in_scratch(view, keep_going.clone(), |scratch, view| {
+        self.in_scratch(view, query.may_wait, keep_going.clone(), |scratch, view| {
             let executed = scratch.execute(view.draft, (plan, query), ids, keep_going)?;
             self.0.lock.add_rows(writer, executed.before.len());
             Ok(executed)
@@ -195,10 +199,13 @@ impl Database {
     fn in_scratch<T>(
         &self,
         view: &mut View<'_>,
+        may_wait: bool,
         keep_going: impl Fn() -> bool,
         work: impl FnOnce(&mut Scratch, &mut View<'_>) -> Result<T, QueryFault>,
     ) -> Result<T, Error> {
-        let mut entered = self.0.lock.enter(&self.0.shared, view, &keep_going)?;
+        let Handle { shared, lock, .. } = &*self.0;
+        let mut entered =
+            if may_wait { lock.enter(shared, view, &keep_going)? } else { lock.try_enter(shared, view)? };
         let tracker = &mut *entered.tracker;
         let scratch = tracker.scratch().ok_or_else(Error::catching_up)?;
         work(scratch, view).map_err(|fault| {
@@ -240,7 +247,7 @@ impl Database {
     /// As for [`Database::query`].
     pub fn set_aside(&self, limit: u32) -> Result<Vec<SetAside>, Error> {
         let Some(schema) = &self.0.shared.tables.schema else { return Ok(Vec::new()) };
-        self.read(|| true, |connection| Ok(aside::list(&connection.sqlite, schema, false, limit)?))
+        self.read(true, || true, |connection| Ok(aside::list(&connection.sqlite, schema, false, limit)?))
     }
 
     /// Whether the published rows of these tables are certainly still those of this [version](Self::version). It does not wait.
@@ -266,16 +273,17 @@ impl Database {
     /// As for [`Database::query`].
     pub fn explain(&self, query: &Query<'_>) -> Result<Vec<String>, Error> {
         let began = Instant::now();
-        self.read(move || began.elapsed() < EXPLAIN_TIMEOUT, |connection| connection.explain(query))
+        self.read(true, move || began.elapsed() < EXPLAIN_TIMEOUT, |connection| connection.explain(query))
     }
 
     fn read<T>(
         &self,
+        may_wait: bool,
         keep_going: impl FnMut() -> bool + Send + 'static,
         work: impl FnOnce(&mut Connection) -> Result<T, QueryFault>,
     ) -> Result<T, Error> {
         let Handle { shared, pool, .. } = &*self.0;
-        let mut slot = pool.take();
+        let mut slot = pool.take(may_wait).ok_or(Error::Busy)?;
         let target = shared.state.borrow().target.clone();
         let target = target
             .ok_or_else(|| Error::Unavailable("the SQL tables are not built yet; try again".to_string()))?;

@@ -17,6 +17,9 @@ pub enum Error {
     /// The tables cannot be read now. A later attempt may succeed.
     #[error("{0}")]
     Unavailable(String),
+    /// The statement would have to wait, and [may not](crate::Query::may_wait). It has changed nothing.
+    #[error("the SQL tables are busy; try again")]
+    Busy,
     /// SQLite has refused a statement on a `[database]`, which has changed nothing.
     #[error("{message}")]
     Failed {

@@ -28,12 +28,15 @@ pub(crate) struct Slot<'a> {
 }
 
 impl Pool {
-    /// Blocks until fewer than [`MAX_QUERIES`] are running.
-    pub(crate) fn take(&self) -> Slot<'_> {
+    /// Blocks until fewer than [`MAX_QUERIES`] are running. Returns `None` if it would have to wait and may not.
+    pub(crate) fn take(&self, may_wait: bool) -> Option<Slot<'_>> {
         let mut state = self.state.lock();
-        self.returned.wait_while(&mut state, |state| state.lent >= MAX_QUERIES);
+        self.returned.wait_while(&mut state, |state| may_wait && state.lent >= MAX_QUERIES);
+        if state.lent >= MAX_QUERIES {
+            return None;
+        }
         state.lent += 1;
-        Slot { pool: self, connection: state.idle.pop() }
+        Some(Slot { pool: self, connection: state.idle.pop() })
     }
 
     /// Closes the idle connections, so that a removed file frees its space.

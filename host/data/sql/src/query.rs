@@ -87,6 +87,8 @@ pub struct Query<'a> {
     pub max_bytes: usize,
     /// What it can read besides rows, if the module has a `[database]`.
     pub environment: Environment,
+    /// Whether it may wait for other statements and for the follower. If not, it fails with [`Error::Busy`](crate::Error::Busy).
+    pub may_wait: bool,
 }
 
 impl<'a> Query<'a> {
@@ -99,6 +101,7 @@ impl<'a> Query<'a> {
             truncate: false,
             max_bytes: MAX_BYTES,
             environment: Environment::default(),
+            may_wait: true,
         }
     }
 

@@ -347,7 +347,12 @@ impl Tracker {
     }
 
     /// Makes the scratch connection show what a turn sees now. After an error, call [`Tracker::close_scratch`].
-    pub(crate) fn load_scratch(&mut self, view: &mut View<'_>) -> Result<Loaded, Fault> {
+    /// With a `patience`, it waits no longer than that for the committer.
+    pub(crate) fn load_scratch(
+        &mut self,
+        view: &mut View<'_>,
+        patience: Option<Duration>,
+    ) -> Result<Loaded, Fault> {
         let mut scratch = self.begin_scratch()?;
         let (mut outdated, own_rows) = scratch.outdated_rows(view);
         let mut rows = BTreeMap::new();
@@ -365,8 +370,11 @@ impl Tracker {
         let mut is_complete = self.shared.reader.moment() == self.scratch_moment;
         if !is_complete && self.receive(CHANGES_BYTES)? && self.changes.len() <= PAUSE_ROWS {
             let replica = self.replica.clone();
-            is_complete =
-                replica.paused(|paused| self.read_for_scratch(paused, &scratch, view, &mut rows))?;
+            let read = |paused: &Paused<'_>| self.read_for_scratch(paused, &scratch, view, &mut rows);
+            is_complete = match patience {
+                Some(patience) => replica.paused_within(patience, read).unwrap_or(Ok(false))?,
+                None => replica.paused(read)?,
+            };
         }
         scratch.load(rows)?;
         scratch.settle()?;

@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use numax_replica::WriterId;
+use numax_replica::{Moment, WriterId};
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 
 use crate::{
@@ -36,6 +36,9 @@ const LEASE_FACTOR: u32 = 4;
 const MAX_REVERTED_ROWS: usize = 64;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
+
+/// How long a statement that may not wait tries to get a lock. It covers another short statement, or a group of small commits.
+const SHORT_WAIT: Duration = Duration::from_micros(200);
 
 /// The turn whose rows are loaded.
 #[derive(Debug, Clone, Copy)]
@@ -143,14 +146,10 @@ impl WriteLock {
                     drop(slot);
                     thread::sleep(left.min(POLL_INTERVAL));
                 } else {
-                    let is_current = shared.state.borrow().includes(wanted);
                     match MutexGuard::try_map(slot, Option::as_mut) {
-                        Ok(mut tracker) => match self.load(&mut tracker, view) {
-                            Ok(is_complete) if is_complete || is_current => {
-                                return Ok(Entered { tracker, lease: &self.lease });
-                            }
-                            Ok(_) => self.end_lease(None),
-                            Err(fault) => return Err(self.fail(shared, &mut tracker, fault)),
+                        Ok(tracker) => match self.enter_with(tracker, (shared, wanted), view, None) {
+                            Err(Error::Busy) => {}
+                            entered => return entered,
                         },
                         Err(empty) => {
                             drop(empty);
@@ -169,14 +168,49 @@ impl WriteLock {
         }
     }
 
-    /// Returns false if the follower is so far behind that it must go first.
-    fn load(&self, tracker: &mut Tracker, view: &mut View<'_>) -> Result<bool, Fault> {
+    /// The same, but it waits only for a moment.
+    pub(crate) fn try_enter(&self, shared: &Shared, view: &mut View<'_>) -> Result<Entered<'_>, Error> {
+        let wanted = shared.reader.moment();
+        let slot = self.tracker.try_lock_for(SHORT_WAIT).ok_or(Error::Busy)?;
+        if self.lease_left(Some(view.draft.writer()), &mut None).is_some() {
+            return Err(Error::Busy);
+        }
+        let tracker = MutexGuard::try_map(slot, Option::as_mut).map_err(|_| Error::Busy)?;
+        self.enter_with(tracker, (shared, wanted), view, Some(SHORT_WAIT))
+    }
+
+    /// Fails with [`Error::Busy`] if the follower must go first, or if the committer does not pause within the `patience`.
+    fn enter_with<'a>(
+        &'a self,
+        mut tracker: MappedMutexGuard<'a, Tracker>,
+        (shared, wanted): (&Shared, Moment),
+        view: &mut View<'_>,
+        patience: Option<Duration>,
+    ) -> Result<Entered<'a>, Error> {
+        let is_current = shared.state.borrow().includes(wanted);
+        match self.load(&mut tracker, view, patience) {
+            Ok(is_complete) if is_complete || is_current => Ok(Entered { tracker, lease: &self.lease }),
+            Ok(_) => {
+                self.end_lease(None);
+                Err(Error::Busy)
+            }
+            Err(fault) => Err(self.fail(shared, &mut tracker, fault)),
+        }
+    }
+
+    /// Returns whether the scratch connection has every applied batch.
+    fn load(
+        &self,
+        tracker: &mut Tracker,
+        view: &mut View<'_>,
+        patience: Option<Duration>,
+    ) -> Result<bool, Fault> {
         let writer = Some(view.draft.writer());
         let previous = self.lease.lock().filter(|_| tracker.has_open_scratch());
         if previous.is_some_and(|lease| lease.writer != writer && lease.rows > MAX_REVERTED_ROWS) {
             tracker.roll_back_scratch();
         }
-        let loaded = tracker.load_scratch(view)?;
+        let loaded = tracker.load_scratch(view, patience)?;
         let now = Instant::now();
         let new = Lease { writer, rows: 0, began: now, last_used: now };
         let mut lease = previous.filter(|lease| lease.writer == writer).unwrap_or(new);

@@ -29,7 +29,7 @@ mod weak_map;
 pub use account::{Account, Usage};
 pub use admission::admit;
 pub use bucket::Bucket;
-pub use cpu::{CpuMeter, Processors, Size, metered};
+pub use cpu::{CpuMeter, Processors, Quickness, Size, metered};
 pub use guarantee::Guarantee;
 pub use instance_memory::{InstanceMemory, MemoryWait, Role};
 pub use live::{LivePermit, LivePool};

@@ -6,6 +6,7 @@
 use std::{
     collections::VecDeque,
     sync::{Arc, atomic::Ordering},
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -14,6 +15,7 @@ use numax_crdt::{Key, Kind, Range, VersionVector, rows::past};
 use super::Replica;
 use crate::{
     applied::Applied,
+    core::machine::Machine,
     draft::DraftError,
     reader::Reader,
     rows::{
@@ -50,7 +52,15 @@ impl Replica {
     /// Calls `read` while no batch is applied. All writers wait for it, so it must be short. It can use a [`Reader`], but
     /// not this replica. Blocks.
     pub fn paused<T>(&self, read: impl FnOnce(&Paused<'_>) -> T) -> T {
-        let machine = self.inner.machine.lock();
+        self.read_paused(&self.inner.machine.lock(), read)
+    }
+
+    /// The same, unless the committer stays busy for this long. The thread spins meanwhile.
+    pub fn paused_within<T>(&self, time: Duration, read: impl FnOnce(&Paused<'_>) -> T) -> Option<T> {
+        Some(self.read_paused(&*self.inner.machine.lock_within(time)?, read))
+    }
+
+    fn read_paused<T>(&self, machine: &Machine, read: impl FnOnce(&Paused<'_>) -> T) -> T {
         let moment = self.inner.reader.moment();
         read(&Paused { moment, vector: machine.core.rows_vector(), unsent: machine.unsent() })
     }

@@ -4,8 +4,8 @@
 //! thread more often, and a busy node commits fewer writes.
 
 use std::{
-    sync::{Condvar, Mutex, MutexGuard, PoisonError},
-    time::Duration,
+    sync::{Condvar, Mutex, MutexGuard, PoisonError, TryLockError},
+    time::{Duration, Instant},
 };
 
 /// Like the other mutexes of numax, it ignores poisoning.
@@ -21,6 +21,19 @@ impl<T> Monitor<T> {
 
     pub(super) fn lock(&self) -> MutexGuard<'_, T> {
         self.value.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Tries to take the lock for a short time, and lets other threads run meanwhile.
+    pub(super) fn lock_within(&self, time: Duration) -> Option<MutexGuard<'_, T>> {
+        let began = Instant::now();
+        loop {
+            match self.value.try_lock() {
+                Ok(guard) => return Some(guard),
+                Err(TryLockError::Poisoned(poisoned)) => return Some(poisoned.into_inner()),
+                Err(TryLockError::WouldBlock) if began.elapsed() >= time => return None,
+                Err(TryLockError::WouldBlock) => std::thread::yield_now(),
+            }
+        }
     }
 
     /// Makes all waiting threads check their conditions again.

@@ -157,6 +157,9 @@ fn table(sqlite: &Connection, database: &str, name: String) -> Result<StoredTabl
             r#"SELECT 1 FROM pragma_index_list(?) AS i, pragma_index_xinfo(i.name) AS c
                WHERE i."unique" AND (i.origin != 'pk' OR c.key AND upper(c.coll) != 'BINARY')"#,
         )?,
+        has_triggers: exists(
+            "SELECT 1 FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = ? COLLATE NOCASE",
+        )?,
         merges: false,
         search: Vec::new(),
         name,

@@ -36,6 +36,7 @@ pub(crate) struct StoredTable {
     pub has_id: bool,
     /// Whether two rows with different keys can conflict.
     pub has_unique: bool,
+    pub has_triggers: bool,
     /// Whether its inserts and deletes merge.
     pub merges: bool,
     /// The columns of its full-text table, as indexes into `columns`.

@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::sync::oneshot::{self, error::RecvError};
 use tokio::task::JoinError;
 
 /// Processor time of one poll that has missed a tick, from which on its module stalls: three ticks. Anything shorter it can
@@ -32,6 +33,18 @@ pub struct CpuMeter {
     polled: AtomicU64,
     /// Nanoseconds on the thread's CPU clock when it began.
     began: AtomicU64,
+    is_polling: AtomicBool,
+    errand: Errand,
+}
+
+/// Work that the running poll does as soon as the call has returned to it.
+#[derive(Default)]
+struct Errand(Mutex<Option<Box<dyn FnOnce() + Send>>>);
+
+impl std::fmt::Debug for Errand {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Errand").finish_non_exhaustive()
+    }
 }
 
 /// A long call.
@@ -61,6 +74,8 @@ impl CpuMeter {
             ticks,
             polled: 0.into(),
             began: 0.into(),
+            is_polling: false.into(),
+            errand: Errand::default(),
         }
     }
 
@@ -164,6 +179,22 @@ impl CpuMeter {
         done
     }
 
+    /// Whether the caller may use [`run_briefly`](Self::run_briefly): it is part of a metered call, and its module does not stall.
+    pub fn may_run_briefly(&self) -> bool {
+        self.is_polling.load(Ordering::Relaxed) && !self.processors.is_stalling()
+    }
+
+    /// Does [quick](super::Quickness) work on this thread, as a part of the running poll. The guest is suspended meanwhile, because
+    /// its stack is too small for that work.
+    pub async fn run_briefly<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, RecvError> {
+        let (sender, result) = oneshot::channel();
+        *self.errand.0.lock() = Some(Box::new(move || drop(sender.send(work()))));
+        result.await
+    }
+
     /// Gives the running call back what it has paid for a miss in a cache that all modules share: a neighbour can bring that about.
     pub fn excuse(&self, time: Duration) {
         let mut call = self.call.lock();
@@ -242,8 +273,17 @@ impl<F: Future + Unpin> Future for Metered<F> {
         meter.polled.store(meter.ticks.load(Ordering::Relaxed), Ordering::Relaxed);
         let watch = Stopwatch::start();
         meter.began.store(nanos(watch.before), Ordering::Relaxed);
-        let mut poll = || Pin::new(&mut *call).poll(cx);
+        let mut poll = || loop {
+            let result = Pin::new(&mut *call).poll(cx);
+            let errand = meter.errand.0.lock().take();
+            match errand {
+                Some(errand) if result.is_pending() => errand(),
+                _ => return result,
+            }
+        };
+        meter.is_polling.store(true, Ordering::Relaxed);
         let result = if processors.is_stalling() { aside(poll) } else { poll() };
+        meter.is_polling.store(false, Ordering::Relaxed);
         let time = watch.stop();
         processors.count(time, if meter.is_long() { meter.poll_ends(time) } else { time });
         // On a busy machine the ticks themselves are late, which is no fault of the module's.
@@ -353,6 +393,17 @@ mod tests {
             neighbour.recv_timeout(Duration::from_secs(20))
         };
         assert_eq!(tokio::spawn(metered(&meter, Box::pin(call))).await.unwrap(), Ok(()));
+    }
+
+    #[tokio::test]
+    async fn brief_work_runs_on_the_thread_of_a_metered_call() {
+        let meter = meter(None);
+        let call = async {
+            assert!(meter.may_run_briefly());
+            meter.run_briefly(|| std::thread::current().id()).await
+        };
+        assert_eq!(metered(&meter, Box::pin(call)).await, Ok(std::thread::current().id()));
+        assert!(!meter.may_run_briefly());
     }
 
     #[test]

@@ -16,8 +16,10 @@
 mod meter;
 mod offload;
 mod processors;
+mod quick;
 mod stopwatch;
 
 pub use meter::{CpuMeter, metered};
 pub use offload::Size;
 pub use processors::Processors;
+pub use quick::Quickness;

@@ -1,6 +1,9 @@
 //! A module's permits for blocking work. The threads that do it are shared by all modules.
 
-use numax_limits::Permits;
+use numax_limits::{Permits, Quickness};
+
+/// A few rows come from the system's cache in a tenth of this time, and from a disk in no less.
+const SLOW_LOAD_MICROS: i32 = 100;
 
 #[derive(Debug)]
 pub(crate) struct BlockingPermits {
@@ -8,6 +11,8 @@ pub(crate) struct BlockingPermits {
     pub(crate) lookups: Permits,
     /// Loading rows takes a thread, and memory that is counted only afterwards.
     pub(crate) loads: Permits,
+    /// Quick loads of a few rows need no thread.
+    pub(crate) load_speed: Quickness<SLOW_LOAD_MICROS>,
     pub(crate) file_calls: Permits,
     /// Syncing and closing can take seconds, so other file calls do not queue behind them.
     pub(crate) syncs: Permits,
@@ -19,6 +24,7 @@ impl Default for BlockingPermits {
         BlockingPermits {
             lookups: Permits::new(4),
             loads: Permits::new(8),
+            load_speed: Quickness::default(),
             file_calls: Permits::new(8),
             syncs: Permits::new(4),
             closes: Permits::new(2),

@@ -42,6 +42,7 @@ impl From<numax_sql::Error> for SessionError {
                     .to_owned(),
             ),
             numax_sql::Error::Unavailable(text) => SessionError::Unavailable(text),
+            numax_sql::Error::Busy => SessionError::Unavailable(error.to_string()),
             numax_sql::Error::Full => SessionError::Quota(error.to_string()),
             numax_sql::Error::Failed { .. } | numax_sql::Error::Ungranted(_) => {
                 SessionError::Invalid(error.to_string())

@@ -42,6 +42,7 @@ impl From<Error> for QueryError {
             Error::Invalid(reason) => QueryError::Invalid(reason),
             Error::Interrupted => QueryError::Timeout,
             Error::Unavailable(reason) => QueryError::Unavailable(reason),
+            Error::Busy => QueryError::Unavailable(error.to_string()),
             Error::Failed { .. } | Error::Ungranted(_) | Error::Full => {
                 QueryError::Invalid(error.to_string())
             }

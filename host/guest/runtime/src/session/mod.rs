@@ -17,6 +17,7 @@ mod guards;
 mod holding;
 mod jobs;
 pub(crate) mod live;
+mod loads;
 mod locked_section;
 mod memory;
 mod native;
@@ -539,7 +540,6 @@ impl Session {
         }
         let held =
             self.hold_bytes(if let DraftError::Miss(miss) = &error { miss.further_bytes() } else { 0 })?;
-        let grant = self.grant.clone();
         let draft = &mut self.open().await?.draft;
         match error {
             DraftError::Full => {
@@ -549,11 +549,8 @@ impl Session {
                 Box::pin(self.may_add_to(stored)).await?;
             }
             DraftError::Miss(miss) => {
-                let unavailable =
-                    |error: &dyn std::fmt::Display| SessionError::Unavailable(error.to_string());
-                let permit = grant.blocking().loads.acquire().await;
-                let loaded = grant.processors().load(move || (miss.load(), (permit, held))).await;
-                draft.supply(loaded.map_err(|e| unavailable(&e))?.0.map_err(|e| unavailable(&e))?);
+                let loaded = self.load(miss, held).await?;
+                self.open().await?.draft.supply(loaded);
                 self.wait_for_memory().await?;
             }
             DraftError::Busy(busy) => Box::pin(self.wait_for_document(busy)).await?,

@@ -1,13 +1,15 @@
 //! One open database, and what the runtime adds around its queries: permits, a time limit for waiting, metrics and a warning.
 
-use numax_limits::Permits;
+use super::statement::Statement;
+use numax_limits::{Permits, Quickness};
 use numax_metrics::Histogram;
 use numax_replica::{Reader, Replica, WriterId};
 use numax_sql::{Answer, CATCH_UP_TIMEOUT, Database, Error, Executed, IdSource, Query, View, Write};
 use parking_lot::Mutex;
 use std::collections::HashSet;
+use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::sync::OwnedSemaphorePermit;
 
 /// A module runs one query for each processor, within these bounds. Live queries take at most one of the permits.
@@ -20,6 +22,17 @@ const MAX_LOGGED_SCANS: usize = 20;
 /// Bytes of a statement in the log.
 const MAX_LOGGED_STATEMENT: usize = 200;
 
+/// Bytes of the largest statement, with its parameters, that can run on its guest's thread.
+const MAX_QUICK_BYTES: usize = 16 << 10;
+
+/// Statements share this many records of their speed, by their hashes.
+const SPEEDS: usize = 1024;
+
+const SLOW_MICROS: i32 = 1000;
+
+/// What an interruption on the guest's thread counts as. It costs a connection.
+const INTERRUPTION: Duration = Duration::from_millis(50);
+
 /// The tables of one module, for one declaration.
 pub(crate) struct ModuleTables {
     module: String,
@@ -29,6 +42,8 @@ pub(crate) struct ModuleTables {
     permits: Permits,
     query_time: Arc<Histogram>,
     turn_permits: Permits,
+    speeds: [Quickness<SLOW_MICROS>; SPEEDS],
+    hasher: RandomState,
     logged_scans: Mutex<HashSet<blake3::Hash>>,
     logged_unlisted: Mutex<HashSet<blake3::Hash>>,
 }
@@ -55,6 +70,8 @@ impl ModuleTables {
             permits,
             query_time,
             turn_permits: Permits::new(queries),
+            speeds: std::array::from_fn(|_| Quickness::default()),
+            hasher: RandomState::new(),
             logged_scans: Mutex::default(),
             logged_unlisted: Mutex::default(),
         }
@@ -108,8 +125,7 @@ impl ModuleTables {
             Some(view) => self.database.query_in(view, &query, keep_going),
             None => self.database.query(&query, keep_going),
         };
-        self.query_time.record(began.elapsed());
-        answer.inspect(|answer| self.log_scan(query.statement, answer))
+        self.finish(&query, began, answer).inspect(|answer| self.log_scan(query.statement, answer))
     }
 
     /// Runs a statement that writes. Blocking.
@@ -123,8 +139,34 @@ impl ModuleTables {
     ) -> Result<Executed, Error> {
         let began = Instant::now();
         let executed = self.database.execute(view, plan, &query, ids, keep_going);
-        self.query_time.record(began.elapsed());
-        executed.inspect(|executed| self.log_scan(query.statement, &executed.answer))
+        self.finish(&query, began, executed)
+            .inspect(|executed| self.log_scan(query.statement, &executed.answer))
+    }
+
+    /// Whether a statement is likely to take less time than a change of threads.
+    pub(crate) fn is_quick(&self, statement: &Statement) -> bool {
+        statement.bytes() <= MAX_QUICK_BYTES && self.speed(&statement.text).is_quick()
+    }
+
+    fn speed(&self, text: &str) -> &Quickness<SLOW_MICROS> {
+        &self.speeds[self.hasher.hash_one(text) as usize % SPEEDS]
+    }
+
+    /// Records the time of a statement. If it has given up on its guest's thread, the result is [`Error::Busy`].
+    fn finish<T>(&self, query: &Query<'_>, began: Instant, result: Result<T, Error>) -> Result<T, Error> {
+        match result {
+            Err(Error::Interrupted) if !query.may_wait => {
+                self.speed(query.statement).note(INTERRUPTION);
+                Err(Error::Busy)
+            }
+            Err(Error::Busy) => result,
+            result => {
+                let time = began.elapsed();
+                self.query_time.record(time);
+                self.speed(query.statement).note(time);
+                result
+            }
+        }
     }
 
     /// Tells the author of a module with `merge` which statements still need a majority.

@@ -40,8 +40,8 @@ impl Statement {
         hasher.finish()
     }
 
-    pub(crate) fn query(&self, max_rows: usize, environment: Environment) -> Query<'_> {
-        Query { max_rows, environment, ..Query::new(&self.text, &self.parameters) }
+    pub(crate) fn query(&self, max_rows: usize, environment: Environment, may_wait: bool) -> Query<'_> {
+        Query { max_rows, environment, may_wait, ..Query::new(&self.text, &self.parameters) }
     }
 
     /// The type, bits and bytes of a value. Unlike values, these have a total equality.

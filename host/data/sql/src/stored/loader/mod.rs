@@ -31,7 +31,7 @@ pub(crate) enum Mode {
     /// A new file, which gets each row once.
     Building,
     Following,
-    /// The connection that runs guests' statements. Its triggers and foreign keys are turned off only while rows are loaded.
+    /// The connection that runs guests' statements. Its triggers and foreign keys are turned off only for rows that they would act on.
     Scratch,
 }
 
@@ -208,13 +208,22 @@ impl Loader {
         }
     }
 
-    /// SQLite compiles all statements again after this, so it is done only when a row differs.
-    fn begin_change(&mut self, sqlite: &Connection, table: usize) -> Result<()> {
-        self.changed.insert(table);
-        if self.mode == Mode::Scratch && !std::mem::replace(&mut self.pending.are_rules_off, true) {
+    fn has_rules_on(&self) -> bool {
+        self.mode == Mode::Scratch && !self.pending.are_rules_off
+    }
+
+    /// SQLite compiles all statements again after this, which takes as long as loading a hundred rows.
+    fn turn_rules_off(&mut self, sqlite: &Connection) -> Result<()> {
+        if self.has_rules_on() {
+            self.pending.are_rules_off = true;
             enforce_rules(sqlite, false)?;
         }
         Ok(())
+    }
+
+    fn begin_change(&mut self, sqlite: &Connection, table: usize) -> Result<()> {
+        self.changed.insert(table);
+        if self.schema.tables[table].has_triggers { self.turn_rules_off(sqlite) } else { Ok(()) }
     }
 
     /// Inserts a row, or sets it aside.
@@ -234,7 +243,13 @@ impl Loader {
         row: &Row,
     ) -> Result<Option<(Kind, String)>> {
         self.begin_change(sqlite, table)?;
-        let stored = match query(sqlite, &self.tables[table].insert, row) {
+        let mut inserted = query(sqlite, &self.tables[table].insert, row);
+        if inserted.is_err() && self.has_rules_on() {
+            // The row's parent may come later.
+            self.turn_rules_off(sqlite)?;
+            inserted = query(sqlite, &self.tables[table].insert, row);
+        }
+        let stored = match inserted {
             Ok(mut rows) => rows.pop().unwrap_or_default(),
             Err(error) => return kind_of(&error).map(|kind| Some((kind, error.to_string()))).ok_or(error),
         };
@@ -243,7 +258,10 @@ impl Loader {
             return Ok(Some((Kind::Misfit, "its key does not have the type of the primary key".to_owned())));
         }
         self.index(sqlite, table, key, Some(row))?;
-        if self.mode != Mode::Building && self.missing_parent(sqlite, table, row)?.is_some() {
+        if self.mode != Mode::Building
+            && !self.has_rules_on()
+            && self.missing_parent(sqlite, table, row)?.is_some()
+        {
             self.pending.suspects.push((table, stored));
         }
         if self.has_aside(sqlite)? {
@@ -255,12 +273,15 @@ impl Loader {
     fn remove(&mut self, sqlite: &Connection, table: usize, row: &Row) -> Result<String> {
         self.begin_change(sqlite, table)?;
         let key = &row[..self.schema.tables[table].key_length];
-        query(sqlite, &self.tables[table].delete, key)?;
-        for (number, reference) in
-            self.schema.references.iter().enumerate().filter(|(_, it)| it.parent == table)
-        {
-            self.pending.abandoned.push((number, pick(row, &reference.targets)));
+        let schema = self.schema.clone();
+        for (number, reference) in schema.references.iter().enumerate().filter(|(_, it)| it.parent == table) {
+            let values = pick(row, &reference.targets);
+            if self.has_rules_on() && exists(sqlite, &self.references[number].find_children, &values)? {
+                self.turn_rules_off(sqlite)?;
+            }
+            self.pending.abandoned.push((number, values));
         }
+        query(sqlite, &self.tables[table].delete, key)?;
         let key = encode_key(key).unwrap_or_default();
         self.index(sqlite, table, &key, None)?;
         Ok(key)
@@ -449,6 +470,10 @@ fn kind_of(error: &rusqlite::Error) -> Option<Kind> {
 
 fn pick(row: &[Value], columns: &[usize]) -> Vec<Value> {
     columns.iter().map(|column| row[*column].clone()).collect()
+}
+
+fn exists(sqlite: &Connection, sql: &str, values: &[Value]) -> Result<bool> {
+    sqlite.prepare_cached(sql)?.exists(params_from_iter(values.iter().map(Value::as_sql)))
 }
 
 fn query(sqlite: &Connection, sql: &str, values: &[Value]) -> Result<Vec<Row>> {

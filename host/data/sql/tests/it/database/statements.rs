@@ -95,6 +95,31 @@ fn a_view_is_written_through_its_triggers() {
 }
 
 #[test]
+fn loading_a_turn_again_runs_no_cascade_and_no_trigger() {
+    let schema =
+        "CREATE TABLE children (id INTEGER PRIMARY KEY, parent REFERENCES parents ON DELETE CASCADE);
+        CREATE TABLE parents (id INTEGER PRIMARY KEY, name);
+        CREATE TABLE logged (id INTEGER PRIMARY KEY);
+        CREATE TRIGGER log AFTER INSERT ON Logged BEGIN UPDATE parents SET name = name || '!'; END;";
+    let app = App::new(1, schema, "");
+    app.run("INSERT INTO parents VALUES (1, 'a')");
+    app.run("INSERT INTO children VALUES (1, 1)");
+    let state = "SELECT count(*) || group_concat(name) FROM children JOIN parents ON parent = parents.id";
+    for (statements, expected) in [
+        ("UPDATE parents SET name = 'b'", "1b"),
+        ("INSERT INTO parents VALUES (2, 'a'); INSERT INTO children VALUES (2, 2)", "2a,a"),
+        ("INSERT INTO logged VALUES (1)", "1a!"),
+    ] {
+        let mut turn = app.turn(2);
+        statements.split(';').for_each(|sql| drop(app.execute(&mut turn, sql).unwrap()));
+        // This unloads the turn's rows.
+        app.execute(&mut app.turn(3), "DELETE FROM logged").unwrap();
+        let answer = app.execute(&mut turn, state).unwrap().answer;
+        assert_eq!(answer.rows, [[Value::Text(expected.into())]], "{statements}");
+    }
+}
+
+#[test]
 fn a_failed_statement_changes_nothing() {
     let app = app();
     let mut draft = app.turn(1);

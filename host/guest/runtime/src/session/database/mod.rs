@@ -8,11 +8,12 @@ mod locking;
 
 pub(super) use call::Call;
 
+use super::sql::Budget;
 use super::{Cost, Lost, Session, SessionError};
 use crate::error::{Restart, RunError};
 use crate::tables::{ModuleTables, Statement};
 use numax_policy::Capability;
-use numax_sql::{Answer, Control, Environment, Error, IdSource, MAX_ROWS, Plan, Query, Write};
+use numax_sql::{Answer, Control, Environment, Error, IdSource, MAX_ROWS, Plan, Query, View, Write};
 use numax_traces::Span;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -211,15 +212,16 @@ impl Session {
         draft.set_full(room.is_err());
         let undecided = draft.undecided();
 
-        let (_caller, keep_going) = self.statement_budget()?;
+        let is_quick = tables.is_quick(statement);
         let shared = tables.clone();
         let node = self.node.clone();
         let statement = statement.clone();
-        let executed = self.with_view(tables, undecided, move |view| {
+        let work = move |view: Option<&mut View<'_>>, budget: Budget| {
             let ids = IdSource { clock: &node.id_clock, slot, now_ms };
-            shared.execute(view, &plan, statement.query(MAX_ROWS, environment), ids, keep_going.start())
-        });
-        let executed = executed.await;
+            let query = statement.query(MAX_ROWS, environment, budget.may_wait);
+            shared.execute(view.ok_or_else(Error::catching_up)?, &plan, query, ids, budget.start())
+        };
+        let executed = self.in_sqlite(tables, is_quick, Some(undecided), work).await;
         let executed = match self.end_step(mark, executed)? {
             Ok(executed) => executed,
             Err(Error::Full) => return room.map(|()| Err(Error::Full)),

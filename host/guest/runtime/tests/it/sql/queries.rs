@@ -29,6 +29,18 @@ async fn a_query_sees_every_batch_that_the_node_has_applied() {
 }
 
 #[tokio::test]
+async fn a_statement_that_has_been_quick_can_still_take_long() {
+    let node = Node::new();
+    let server = serve(&node, module("sql-quick", NOTES)).await;
+    let count = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ?) \
+                 SELECT count(*) + (SELECT count(*) FROM notes) AS n FROM n";
+    let mut calls = vec![json!(["maps.set", "note:own", "title", "x"])];
+    calls.extend([1; 40].into_iter().chain([300_000, 1]).map(|rows| json!(["sql.query", count, [rows]])));
+    let answers = tell(&server, calls.into()).await;
+    assert_eq!([&answers[41], &answers[42]], [&json!([{ "n": 300_001 }]), &json!([{ "n": 2 }])]);
+}
+
+#[tokio::test]
 async fn a_query_sees_the_writes_of_its_turn_until_they_are_rolled_back() {
     let node = Node::new();
     write_notes(&node, ["old"], "x").await;
