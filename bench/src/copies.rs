@@ -7,6 +7,7 @@ use crate::report::{Figure, p99};
 use anyhow::{Result, ensure};
 use http_body_util::BodyExt;
 use hyper::Request;
+use numax_harness::Server;
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
@@ -70,20 +71,25 @@ impl Cluster {
     }
 
     async fn round(&self, clients: usize, time: Duration) -> Result<[f64; 3]> {
-        let mut connections = Vec::new();
-        for node in self.mesh.nodes.iter().cycle().take(clients) {
-            connections.push(Client::connect(node.address).await?);
-        }
-        let cpu = || self.mesh.nodes.iter().map(|node| node.process.cpu_micros()).sum::<Result<f64>>();
-        let cpu_before = cpu()?;
-        let start = Instant::now();
-        let writers = connections.into_iter().map(|client| write(client, self.copies, start + time));
-        let results = writers.collect::<JoinSet<_>>().join_all().await;
-        let latencies = results.into_iter().collect::<Result<Vec<_>>>()?.concat();
-        let writes = latencies.len() as f64;
-        let rate = writes / start.elapsed().as_secs_f64();
-        Ok([rate, p99(latencies), (cpu()? - cpu_before) / writes])
+        round(&self.mesh.nodes, self.copies, clients, time).await
     }
+}
+
+/// Spreads clients over servers. Returns the rate, the p99 and the servers' CPU time for a write.
+pub async fn round(servers: &[Server], copies: usize, clients: usize, time: Duration) -> Result<[f64; 3]> {
+    let mut connections = Vec::new();
+    for server in servers.iter().cycle().take(clients) {
+        connections.push(Client::connect(server.address).await?);
+    }
+    let cpu = || servers.iter().map(|server| server.process.cpu_micros()).sum::<Result<f64>>();
+    let cpu_before = cpu()?;
+    let start = Instant::now();
+    let writers = connections.into_iter().map(|client| write(client, copies, start + time));
+    let results = writers.collect::<JoinSet<_>>().join_all().await;
+    let latencies = results.into_iter().collect::<Result<Vec<_>>>()?.concat();
+    let writes = latencies.len() as f64;
+    let rate = writes / start.elapsed().as_secs_f64();
+    Ok([rate, p99(latencies), (cpu()? - cpu_before) / writes])
 }
 
 /// Increments a counter again as soon as the last response has arrived. Returns the latencies in milliseconds.

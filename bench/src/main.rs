@@ -15,15 +15,18 @@ mod links;
 mod live;
 mod locks;
 mod management;
+mod memory;
 mod mesh;
 mod neighbours;
 mod nodes;
+mod npm;
 mod postgres;
 mod product;
 mod quic;
 mod report;
 mod runtime;
 mod sql;
+mod standby;
 mod start;
 mod traces;
 mod views;
@@ -41,8 +44,8 @@ static ALLOCATOR: numax_allocator::Allocator = numax_allocator::Allocator;
 #[derive(Parser)]
 #[command(bin_name = "cargo xtask bench")]
 struct Cli {
-    /// The groups to run; when none is named, all but `cluster`, which starts 200 processes, `expiry`, `links` and `sites`,
-    /// which take long, and `database` and `jobs`, which need PostgreSQL.
+    /// The groups to run; when none is named, all but `cluster`, which starts 200 processes, `expiry`, `links`, `memory`, `scale`
+    /// and `sites`, which take long, and `database`, `jobs` and `standby`, which need PostgreSQL.
     groups: Vec<Group>,
     /// Where the figures go as JSON.
     #[arg(long, default_value = "target/bench/results.json")]
@@ -59,6 +62,9 @@ struct Cli {
     /// Seconds of load of the expiry group.
     #[arg(long, default_value_t = 900, value_parser = clap::value_parser!(u64).range(15..))]
     expiry_seconds: u64,
+    /// Seconds of load of the memory group.
+    #[arg(long, default_value_t = 1800, value_parser = clap::value_parser!(u64).range(30..=86_400))]
+    memory_seconds: u64,
     /// Seconds of further load on one name in the locks group, before it counts the takeovers.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     steady_seconds: u64,
@@ -107,11 +113,14 @@ enum Group {
     Locks,
     Saved,
     Management,
+    Memory,
     Neighbours,
     Nodes,
     Runtime,
+    Scale,
     Sites,
     Sql,
+    Standby,
     Start,
     Traces,
     Views,
@@ -212,6 +221,15 @@ fn main() -> Result<()> {
     if cli.groups.contains(&Group::Jobs) {
         figures
             .extend(jobs::run(&product, baseline.as_ref(), cli.rounds, cli.seconds).context("group jobs")?);
+    }
+    if cli.groups.contains(&Group::Scale) {
+        figures.extend(jobs::scale::run(&product).context("group scale")?);
+    }
+    if cli.groups.contains(&Group::Standby) {
+        figures.extend(standby::run(&product, cli.rounds, cli.seconds).context("group standby")?);
+    }
+    if cli.groups.contains(&Group::Memory) {
+        figures.extend(memory::run(&product, cli.memory_seconds).context("group memory")?);
     }
     print!("{}", report::table(&figures));
     if let Some(dir) = cli.json.parent() {

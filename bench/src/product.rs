@@ -1,6 +1,7 @@
 //! The program under test, beside this one, and the guests it runs.
 
 use anyhow::{Context, Result, ensure};
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -8,6 +9,8 @@ use std::process::{Command, Stdio};
 pub struct Product {
     numax: PathBuf,
     root: PathBuf,
+    /// The command that starts its nodes, if they are not started directly.
+    wrapper: Vec<OsString>,
 }
 
 impl Product {
@@ -24,7 +27,12 @@ impl Product {
         let numax =
             numax.canonicalize().with_context(|| format!("there is no program {}", numax.display()))?;
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().context("no parent folder")?.to_path_buf();
-        Ok(Self { numax, root })
+        Ok(Self { numax, root, wrapper: Vec::new() })
+    }
+
+    /// The same program, whose nodes are started by another command.
+    pub fn wrapped(&self, wrapper: Vec<OsString>) -> Self {
+        Self { numax: self.numax.clone(), root: self.root.clone(), wrapper }
     }
 
     /// The folder of a guest of `bench/guests`.
@@ -50,11 +58,11 @@ impl Product {
 
     /// The command `numax run`, in the folder `home`.
     pub fn node(&self, home: &Path) -> Command {
-        numax_harness::node_command(&self.numax, home)
+        numax_harness::wrapped_node_command(&self.wrapper, &self.numax, "run", home)
     }
 
     /// The same for `numax serve`.
     pub fn server(&self, home: &Path) -> Command {
-        numax_harness::wrapped_node_command(&[], &self.numax, "serve", home)
+        numax_harness::wrapped_node_command(&self.wrapper, &self.numax, "serve", home)
     }
 }

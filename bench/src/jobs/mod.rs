@@ -1,9 +1,10 @@
 //! Group `jobs`: one node beside graphile-worker on PostgreSQL, with the same durability and concurrency.
 
+pub mod scale;
 mod sides;
 
 use crate::product::Product;
-use crate::report::{Figure, median, p99};
+use crate::report::{Figure, p99};
 use anyhow::{Context, Result, ensure};
 use numax_harness::{Server, free_address};
 use sides::Side;
@@ -19,15 +20,9 @@ const JOBS: u64 = 10_000;
 /// The jobs that one request enqueues.
 const PER_REQUEST: u64 = 500;
 
-/// The most that a module may store.
-const DELAYED_JOBS: u64 = 1_000_000;
-
 /// Jobs whose start is timed, and the pause after each, in which the server becomes idle again.
 const TIMED_JOBS: usize = 400;
 const TIMED_PAUSE: Duration = Duration::from_millis(15);
-
-/// The CPU time has a resolution of 10 ms, which is 0.1 % of this.
-const IDLE: Duration = Duration::from_secs(10);
 
 const TIMEOUT: Duration = Duration::from_secs(180);
 
@@ -51,7 +46,6 @@ pub fn run(
     for durability in ["interval", "fsync"] {
         figures.extend(runtime.block_on(beside_graphile(product, &wasm, durability, rounds))?);
     }
-    figures.extend(runtime.block_on(at_scale(product, &wasm))?);
     figures.extend(without_queues(product, baseline, rounds, seconds)?);
     Ok(figures)
 }
@@ -126,59 +120,6 @@ async fn start_delay_ms(side: &Side) -> Result<f64> {
     ensure!(delays.len() == TIMED_JOBS, "{} of {TIMED_JOBS} timed jobs ran", delays.len());
     side.pause().await?;
     Ok(p99(delays) / 1e3)
-}
-
-/// Ten times the jobs, and then a full queue of delayed jobs.
-async fn at_scale(product: &Product, wasm: &Path) -> Result<Vec<Figure>> {
-    eprintln!("jobs: ten times the jobs, and {DELAYED_JOBS} delayed jobs");
-    let node = Side::numax(product, wasm, "interval").await?;
-    let mut few = Runs::default();
-    let mut many = Runs::default();
-    drain(&node, JOBS / 5, &mut Runs::default()).await?;
-    for _ in 0..3 {
-        drain(&node, 2 * JOBS, &mut few).await?;
-    }
-    drain(&node, 20 * JOBS, &mut many).await?;
-    let few_seconds = (2 * JOBS) as f64 / median(&few.per_second);
-    let many_seconds = (20 * JOBS) as f64 / median(&many.per_second);
-    drop(node);
-
-    let node = Side::numax(product, wasm, "interval").await?;
-    node.resume().await?;
-    let empty_cpu = idle_percent(&node).await?;
-    let empty_mib = node.anonymous_kib()? / 1024.0;
-    enqueue(&node, "delay", DELAYED_JOBS).await?;
-    timeout(TIMEOUT, node.prepare(DELAYED_JOBS)).await.context("the jobs were not stored in time")??;
-    let full_cpu = idle_percent(&node).await?;
-    let full_mib = node.anonymous_kib()? / 1024.0;
-    let against = "20,000 jobs; target 12";
-    Ok(vec![
-        Figure::new(GROUP, "draining 200,000 jobs", "s", &[many_seconds], against, &[few_seconds]),
-        Figure::new(
-            GROUP,
-            "idle with 1,000,000 delayed jobs: CPU",
-            "% core",
-            &[full_cpu],
-            "no jobs",
-            &[empty_cpu],
-        ),
-        Figure::new(GROUP, "the same: memory", "MiB", &[full_mib], "no jobs", &[empty_mib]),
-    ])
-}
-
-/// The share of a core that the node uses without requests. It first gets up to 30 s to write its rows.
-async fn idle_percent(node: &Side) -> Result<f64> {
-    let percent = async |time: Duration| -> Result<f64> {
-        let before = node.cpu_micros()?;
-        sleep(time).await;
-        Ok((node.cpu_micros()? - before) / time.as_secs_f64() / 1e4)
-    };
-    for _ in 0..30 {
-        if percent(Duration::from_secs(1)).await? < 5.0 {
-            break;
-        }
-    }
-    percent(IDLE).await
 }
 
 /// A write on each request, by a guest that does not import jobs.

@@ -1,6 +1,7 @@
 //! The two job systems behind one interface. Both serve the routes of `bench/guests/jobs`.
 
 use crate::client::Client;
+use crate::npm;
 use crate::postgres::Postgres;
 use crate::product::Product;
 use anyhow::{Context, Result, ensure};
@@ -23,7 +24,8 @@ const TOKEN: &str = "the-token-of-the-jobs-benchmark";
 pub struct Side {
     server: Server,
     kind: Kind,
-    _home: tempfile::TempDir,
+    command: Command,
+    home: tempfile::TempDir,
 }
 
 enum Kind {
@@ -42,30 +44,30 @@ impl Side {
         command.args(["--http", &address.to_string(), "--api-listen", &api.to_string()]);
         let server = Server::start(&mut command, address, Some(&home.path().join("log")))?;
         retry(PATIENCE, || call_api(api, Method::GET, "ready")).await?;
-        let side = Self { server, kind: Kind::Numax { api }, _home: home };
+        let side = Self { server, kind: Kind::Numax { api }, command, home };
         side.pause().await?;
         Ok(side)
     }
 
     /// `mode` is `plain` or `batched`.
     pub fn graphile(durability: &str, mode: &str) -> Result<Self> {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("graphile");
-        if !folder.join("node_modules/graphile-worker").is_dir() {
-            let install = ["ci", "--ignore-scripts", "--no-audit", "--no-fund"];
-            let status = Command::new("npm").current_dir(&folder).args(install).status();
-            ensure!(
-                status.context("this group needs node and npm")?.success(),
-                "cannot install graphile-worker"
-            );
-        }
         let database = Postgres::start(durability == "fsync")?;
         let home = tempfile::tempdir()?;
         let address = free_address()?;
         let mut node = Command::new("node");
-        node.arg(folder.join("server.js")).args([&address.port().to_string(), CONCURRENCY, mode]);
+        node.arg(npm::install("graphile")?).args([&address.port().to_string(), CONCURRENCY, mode]);
         node.env("DATABASE_URL", &database.url).env("NODE_ENV", "production");
         let server = Server::start(&mut node, address, Some(&home.path().join("log")))?;
-        Ok(Self { server, kind: Kind::Graphile { database }, _home: home })
+        Ok(Self { server, kind: Kind::Graphile { database }, command: node, home })
+    }
+
+    /// Stops the server in order, and starts it again.
+    pub fn restart(&mut self) -> Result<()> {
+        self.server.process.signal("TERM")?;
+        self.server.process.0.wait()?;
+        self.server =
+            Server::start(&mut self.command, self.server.address, Some(&self.home.path().join("log")))?;
+        Ok(())
     }
 
     /// The CPU time of all its processes so far, in microseconds.

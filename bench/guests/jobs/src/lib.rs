@@ -1,8 +1,9 @@
-//! Enqueues and runs the jobs of the benchmark. `bench/graphile/server.js` has the same routes.
+//! Enqueues and runs the jobs of the benchmark. `bench/graphile/server.js` has the same routes for jobs.
 //!
 //! | Path | Action |
 //! |---|---|
 //! | `/add/N`, `/delay/N` | Enqueues N empty jobs that are due now, or in a day |
+//! | `/once/N` | Leaves N receipts of `once` |
 //! | `/time` | Enqueues a job that records how long it took to start |
 //! | `/delays` | Responds with those times, in microseconds |
 
@@ -27,6 +28,11 @@ fn handle(request: Request) -> Result<String> {
             let delay = if action == "add" { Duration::ZERO } else { DAY };
             for _ in 0..count.parse().unwrap_or(0_u32) {
                 EMPTY.delay(delay).enqueue(&())?;
+            }
+        }
+        "once" => {
+            for _ in 0..count.parse().unwrap_or(0_u32) {
+                numax::turn::once(numax::id())?;
             }
         }
         "time" => drop(TIMED.enqueue(&now_micros())?),
