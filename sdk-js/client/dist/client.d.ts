@@ -1,4 +1,4 @@
-// @numax/client, Apache-2.0. Generated from sdk-js/client/src (53dba2a641fc5316). Do not edit.
+// @numax/client, Apache-2.0. Generated from sdk-js/client/src (bc6d2a1988cc76de). Do not edit.
 /** Opens the app's store in this browser, and starts to send the requests that wait there. It needs no network. */
 export declare function connect(options: Options): Promise<Client>;
 /** Sends a request once, without a client, for example to sign in. A failure of the network gives the status 0. */
@@ -28,7 +28,10 @@ export interface Client {
      * and any other body as JSON. Resolves when the browser has stored the request, and rejects if it cannot.
      */
     send(method: string, url: string, body?: unknown, changes?: Change[]): Promise<Sent>;
-    /** Sends a request once, now, and never stores it. It does not wait for the outbox. See {@link request}. */
+    /**
+     * Sends a request once, now, and never stores it. It does not wait for the outbox. A node that lacks the previous write
+     * responds with 503, unless the method is GET. To sign in, use {@link request}, which follows no earlier write.
+     */
     request(method: string, url: string, body?: unknown): Promise<Reply>;
     readonly outbox: Outbox;
     /** Continues after a 401, in all tabs. Call it when the same user has signed in again. `connect` does this too. */

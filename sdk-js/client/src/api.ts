@@ -22,7 +22,10 @@ export interface Client {
    * and any other body as JSON. Resolves when the browser has stored the request, and rejects if it cannot.
    */
   send(method: string, url: string, body?: unknown, changes?: Change[]): Promise<Sent>;
-  /** Sends a request once, now, and never stores it. It does not wait for the outbox. See {@link request}. */
+  /**
+   * Sends a request once, now, and never stores it. It does not wait for the outbox. A node that lacks the previous write
+   * responds with 503, unless the method is GET. To sign in, use {@link request}, which follows no earlier write.
+   */
   request(method: string, url: string, body?: unknown): Promise<Reply>;
   readonly outbox: Outbox;
   /** Continues after a 401, in all tabs. Call it when the same user has signed in again. `connect` does this too. */

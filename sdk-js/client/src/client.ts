@@ -113,12 +113,12 @@ export class BrowserClient implements Client {
     const outgoing = prepare(method, url, body);
     if (!this.#isActive) return { ok: false, status: 401, text: 'You are signed out.' };
     const id = randomId();
-    let after = await this.#writes.lastBatch().catch(() => undefined);
-    let result = await this.#attempt(outgoing, id, required(after));
-    if (result.lacks === 'batch') {
-      // The request runs anyway, but its batch then cannot stand for the outbox's writes.
-      after = undefined;
-      result = await this.#attempt(outgoing, id);
+    const after = await this.#writes.lastBatch().catch(() => undefined);
+    const result = await this.#attempt(outgoing, id, required(after));
+    if (after && result.lacks === 'batch') {
+      await this.#writes.countMissing([after], 0);
+      // A read can use older data. A write could be lost, as when it deletes a row that the node lacks.
+      if (outgoing.method === 'GET') return (await this.#attempt(outgoing, id)).reply;
     }
     if (result.reply.ok && result.batch) await this.#writes.add({ ...confirmed({ id, changes: [] }, result), direct: { after } }).catch(ignore);
     return result.reply;

@@ -157,13 +157,24 @@ scenario('a confirmed row stays on a node that is cut off, and the feed becomes 
   assert.ok(await s.tab.evaluate("!seen.flat().includes('a')"));
 });
 
+test('a page on another origin can import the client', async (t) => {
+  const [a, b] = cluster.urls;
+  const page = await (await openProfile(t, browser, a)).context.newPage();
+  await page.goto('/');
+  assert.equal(await page.evaluate((url) => import(url).then((module) => typeof module.connect), `${b}/_numax/client.js`), 'function');
+});
+
 scenario('a request waits for a node that has the previous write, also after a direct request', { user: 'chain', kills: false }, async (s) => {
   const [a, b] = cluster.urls;
   await cluster.partitioned(async () => {
     await split(s, a, a);
     await confirm(s.tab, "add('a')");
+    const direct = () => s.tab.evaluate("client.request('PUT', '/notes', { id: 'direct', text: 'x' }).then((reply) => reply.status)");
     s.balancer.route([b]);
-    assert.equal((await s.tab.evaluate("client.request('PUT', '/notes', { id: 'direct', text: 'x' })")).status, 200);
+    assert.equal(await direct(), 503);
+    s.balancer.route([a]);
+    assert.equal(await direct(), 200);
+    s.balancer.route([b]);
     await s.tab.evaluate(`client.send('POST', '/sql', [["DELETE FROM notes WHERE owner = 'chain' AND id = 'a'"]])`);
     await shows(s.tab, 'client.outbox.get().waiting[0]?.reply?.status', 503);
     s.balancer.route([a]);

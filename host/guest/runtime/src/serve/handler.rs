@@ -12,7 +12,7 @@ use super::live::{self, Candidate, Live};
 use super::reply::{EVENTS, for_event_source, forbidden, plain, refusal, refused};
 use super::router::climbs;
 use super::routes::Routes;
-use http::header::{ACCEPT, CONTENT_TYPE};
+use http::header::{ACCEPT, ACCESS_CONTROL_ALLOW_ORIGIN, CONTENT_TYPE};
 use http::{HeaderName, HeaderValue, Method, Request, Response, StatusCode};
 use http_body::Body;
 use http_body_util::BodyExt;
@@ -50,7 +50,9 @@ impl Handler for ModuleHandler {
         client: Client,
         exchange: &Exchange,
     ) -> Response<WasiBody> {
-        if let Some(file) = self.config.browser_client.and_then(|file| file.respond(&request)) {
+        if let Some(mut file) = self.config.browser_client.and_then(|file| file.respond(&request)) {
+            // A page on another origin can import a module only with this header.
+            file.headers_mut().insert(ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
             return with_file(file);
         }
         let is_event_source = request.method() == Method::GET
