@@ -382,7 +382,7 @@ impl Session {
         self.step(|draft| step(draft, &key)).await
     }
 
-    /// Runs a step on the draft. Rows that are not in memory are loaded on a blocking thread and the step is repeated,
+    /// Runs a step on the draft. Rows that are not in memory are loaded and the step is repeated,
     /// so a step must change nothing before its last read; that is the draft's own promise.
     pub(crate) fn step<R>(
         &mut self,
